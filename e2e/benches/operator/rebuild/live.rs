@@ -204,7 +204,7 @@ impl Status {
     }
 }
 
-async fn create_rebuild(env: &Environment, target: &str, mut spec: Value) -> Result<String> {
+pub async fn create_rebuild(env: &Environment, target: &str, mut spec: Value) -> Result<String> {
     let name = target.replace('_', "-");
     spec["clusterRef"] = json!({"name": CLUSTER_OBJECT, "namespace": PLATFORM});
     spec["database"] = json!(DATABASE);
@@ -224,10 +224,15 @@ async fn create_rebuild(env: &Environment, target: &str, mut spec: Value) -> Res
 pub async fn rebuild(env: &Environment, target: &str, spec: Value) -> Result<(Duration, Status)> {
     let begun = Instant::now();
     let name = create_rebuild(env, target, spec).await?;
+    let status = succeeded(env, &name).await?;
+    Ok((begun.elapsed(), status))
+}
+
+pub async fn succeeded(env: &Environment, name: &str) -> Result<Status> {
     let ended = |object: &Value| object["status"]["outcome"].is_string().then(|| object["status"].clone());
-    let status = env.wait_for(Kind::Rebuild, SPACE, &name, WITHIN, "an outcome", ended).await?;
+    let status = env.wait_for(Kind::Rebuild, SPACE, name, WITHIN, "an outcome", ended).await?;
     if status["outcome"] != "Succeeded" {
         return Err(Error::other(name, status));
     }
-    Ok((begun.elapsed(), serde_json::from_value(status).context("the status")?))
+    serde_json::from_value(status).context("the status")
 }

@@ -1,6 +1,7 @@
 //! A new sorting key for a table that takes inserts: by a TableRebuild, and by the two usual recipes.
 
 pub mod backfill;
+pub mod busy;
 mod live;
 pub mod rebalance;
 mod shape;
