@@ -1,11 +1,15 @@
 //! The released operator is killed while it gives a materialized view its history.
 
 use super::SOON;
-use super::in_flight::{ROWS, TABLE, Upgrade, hold_pause, hold_second_copy};
+use super::in_flight::{
+    ROWS, TABLE, Upgrade, assert_compared, hold_pause, hold_seal, hold_second_copy, on_copy,
+};
+use publication_e2e::Environment;
 use publication_e2e::cluster::SHARDED;
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM};
-use serde_json::json;
+use publication_e2e::proxy::{Fault, Rule, StatementKind};
+use serde_json::{Value, json};
 
 const QUERY: &str = "SELECT toDate(at) AS day, count() AS hits, sum(id) AS ids FROM shop.events GROUP BY day";
 
@@ -29,8 +33,8 @@ async fn start() -> Upgrade {
 }
 
 /// On every replica, the totals must end as the view's query over the whole source.
-async fn finish(upgrade: Upgrade) {
-    let env = upgrade.finish().await;
+async fn finish(upgrade: Upgrade) -> (Environment, Value) {
+    let (env, status) = upgrade.finish().await;
     for member in &env.cluster.members {
         for table in [TABLE, "shop.totals"] {
             member.sql(&format!("SYSTEM SYNC REPLICA {table} LIGHTWEIGHT")).await.unwrap();
@@ -38,10 +42,27 @@ async fn finish(upgrade: Upgrade) {
         let found = member.rows("SELECT * FROM shop.totals FINAL ORDER BY day").await.unwrap();
         assert_eq!(found, member.rows(&format!("{QUERY} ORDER BY day")).await.unwrap());
     }
+    (env, status)
+}
+
+/// The released record has no sums of the rows that were fed, so the candidate must be empty when today's operator sends its first chunk.
+async fn starts_again(upgrade: Upgrade) {
+    let first_chunk = upgrade.env.rule(on_copy(Fault::HoldRequest)).unwrap();
+    let servers = Vec::from_iter(upgrade.env.cluster.members.iter().map(|member| member.client()));
+    let is_emptied = async {
+        first_chunk.reached(1, SOON).await.unwrap();
+        for server in servers {
+            server.sql("SYSTEM SYNC REPLICA shop.totals__pub_new LIGHTWEIGHT").await.unwrap();
+            assert_eq!(server.rows("SELECT count() FROM shop.totals__pub_new").await.unwrap(), [["0"]]);
+        }
+        first_chunk.release();
+    };
+    let ((env, status), ()) = tokio::join!(finish(upgrade), is_emptied);
+    assert_compared(&env, &status);
 }
 
 /// One slice of a part is recorded, a second has arrived without the operator knowing, and more are left.
-// proves: O-1, Y-12
+// proves: O-1, Y-12, Y-15
 #[tokio::test(flavor = "multi_thread")]
 async fn killed_in_the_middle_of_the_copy() {
     let mut upgrade = start().await;
@@ -56,10 +77,10 @@ async fn killed_in_the_middle_of_the_copy() {
     }
     assert!((1..ROWS).contains(counted.iter().max().unwrap()), "{counted:?}");
     upgrade.writers.acknowledged(4).await.unwrap();
-    finish(upgrade).await;
+    starts_again(upgrade).await;
 }
 
-// proves: O-1, Y-7, Y-12
+// proves: O-1, Y-7, Y-12, Y-15
 #[tokio::test(flavor = "multi_thread")]
 async fn killed_in_the_pause() {
     let mut upgrade = start().await;
@@ -68,5 +89,32 @@ async fn killed_in_the_pause() {
     held.reached(1, SOON).await.map_err(|error| upgrade.env.explain(&error)).unwrap();
     upgrade.writers.refused(1).await.unwrap();
     upgrade.kill_in("REBUILD_PAUSED").await;
-    finish(upgrade).await;
+    starts_again(upgrade).await;
+}
+
+/// The released seal rests on no comparison, so it must not allow the switch.
+// proves: O-1, Y-15
+#[tokio::test(flavor = "multi_thread")]
+async fn killed_after_the_seal() {
+    let mut upgrade = start().await;
+    let held = upgrade.env.rule(hold_seal()).unwrap();
+    upgrade.apply(json!({"backfill": {}})).await;
+    held.reached(1, SOON).await.map_err(|error| upgrade.env.explain(&error)).unwrap();
+    upgrade.kill_in("REBUILD_SEALED").await;
+    starts_again(upgrade).await;
+}
+
+/// The new table is live already, so nothing may be copied again.
+// proves: O-1, Y-15
+#[tokio::test(flavor = "multi_thread")]
+async fn killed_after_the_exchange() {
+    let mut upgrade = start().await;
+    let exchange = Rule::new(Fault::HoldAnswer).kind(StatementKind::Exchange).containing("totals");
+    let held = upgrade.env.rule(exchange).unwrap();
+    upgrade.apply(json!({"backfill": {}})).await;
+    held.reached(1, SOON).await.map_err(|error| upgrade.env.explain(&error)).unwrap();
+    upgrade.kill_in("DISPATCHING").await;
+    let chunk = upgrade.env.rule(on_copy(Fault::CutBeforeSend)).unwrap();
+    let (_, status) = finish(upgrade).await;
+    assert_eq!((chunk.hits(), status["comparison"]["rows"].as_u64().unwrap_or(0)), (0, 0), "{status}");
 }

@@ -30,14 +30,35 @@ fn first_rows() -> String {
     format!("SELECT count(), sum(cityHash64(id, user_id, at)) FROM {TABLE} WHERE id < {FIRST_ID}")
 }
 
+/// This fault for a statement that copies a chunk.
+pub fn on_copy(fault: Fault) -> Rule {
+    Rule::new(fault).kind(StatementKind::Insert).containing("throwIf")
+}
+
 /// The second statement of the copy runs, but the operator does not learn that.
 pub fn hold_second_copy() -> Rule {
-    Rule::new(Fault::HoldAnswer).kind(StatementKind::Insert).containing("throwIf").nth(2)
+    on_copy(Fault::HoldAnswer).nth(2)
 }
 
 /// The clients' table begins to refuse inserts, but the operator does not learn that.
 pub fn hold_pause() -> Rule {
     Rule::new(Fault::HoldAnswer).containing("`events` MODIFY SETTING max_parts_in_total")
+}
+
+/// The record allows the switch, but the operator does not learn that.
+pub fn hold_seal() -> Rule {
+    Rule::new(Fault::HoldAnswer).kind(StatementKind::Update).containing("phase = 'REBUILD_SEALED', ")
+}
+
+/// Today's operator has compared at least the first rows, and it began that before it sent the EXCHANGE.
+pub fn assert_compared(env: &Environment, status: &Value) {
+    assert!(status["comparison"]["rows"].as_u64() >= Some(ROWS), "{status}");
+    let sent = env.records();
+    let exchange = sent
+        .iter()
+        .find(|it| it.statement.kind == StatementKind::Exchange && it.statement.text.contains("shop"))
+        .unwrap();
+    assert!(sent.iter().any(|it| it.sequence < exchange.sequence && it.statement.text.contains("__stored")));
 }
 
 impl Upgrade {
@@ -84,7 +105,8 @@ impl Upgrade {
     }
 
     /// Starts today's operator, which must switch once. Every replica must end with each row of the clients' table once.
-    pub async fn finish(self) -> Environment {
+    /// It also gives the last status.
+    pub async fn finish(self) -> (Environment, Value) {
         let Self { mut env, writers, target, first_rows: wanted } = self;
         env.start_operator().await.unwrap();
         let ended = |it: &Value| (it["status"]["phase"] == "Completed").then(|| it["status"].clone());
@@ -100,6 +122,6 @@ impl Upgrade {
             same.await.unwrap();
         }
         assert_eq!(exchanges(&env, "shop").await, 1);
-        env
+        (env, status)
     }
 }

@@ -1,6 +1,6 @@
 //! The released operator is killed while it gives a table other keys.
 
-use super::in_flight::{ROWS, Upgrade, hold_pause, hold_second_copy};
+use super::in_flight::{ROWS, Upgrade, assert_compared, hold_pause, hold_seal, hold_second_copy};
 use super::{SOON, SPACE};
 use publication_e2e::cluster::SHARDED;
 use publication_e2e::kubernetes::Kind;
@@ -24,9 +24,10 @@ fn spec(cutover: &str, bytes_per_second: &str) -> Value {
     json!({"cutover": cutover, "maxBytesPerSecond": bytes_per_second})
 }
 
-/// Every replica must end with the new key.
+/// The tables must be compared, and every replica must end with the new key.
 async fn finish(upgrade: Upgrade) {
-    let env = upgrade.finish().await;
+    let (env, status) = upgrade.finish().await;
+    assert_compared(&env, &status);
     let key = "SELECT sorting_key FROM system.tables WHERE database = 'shop' AND name = 'events'";
     for member in &env.cluster.members {
         assert_eq!(member.rows(key).await.unwrap(), [["user_id, at"]]);
@@ -34,7 +35,7 @@ async fn finish(upgrade: Upgrade) {
 }
 
 /// One batch is recorded, a second has arrived without the operator knowing, and more are left.
-// proves: O-1, Y-2
+// proves: O-1, Y-2, Y-15
 #[tokio::test(flavor = "multi_thread")]
 async fn killed_in_the_middle_of_the_copy() {
     let mut upgrade = start().await;
@@ -48,7 +49,7 @@ async fn killed_in_the_middle_of_the_copy() {
     finish(upgrade).await;
 }
 
-// proves: O-1, Y-2
+// proves: O-1, Y-2, Y-15
 #[tokio::test(flavor = "multi_thread")]
 async fn killed_when_caught_up() {
     let mut upgrade = start().await;
@@ -61,7 +62,7 @@ async fn killed_when_caught_up() {
     finish(upgrade).await;
 }
 
-// proves: O-1, Y-7
+// proves: O-1, Y-7, Y-15
 #[tokio::test(flavor = "multi_thread")]
 async fn killed_in_the_pause() {
     let mut upgrade = start().await;
@@ -70,5 +71,17 @@ async fn killed_in_the_pause() {
     held.reached(1, SOON).await.unwrap();
     upgrade.writers.refused(1).await.unwrap();
     upgrade.kill_in("REBUILD_PAUSED").await;
+    finish(upgrade).await;
+}
+
+/// The released seal rests on no comparison, so it must not allow the switch.
+// proves: O-1, Y-15
+#[tokio::test(flavor = "multi_thread")]
+async fn killed_after_the_seal() {
+    let mut upgrade = start().await;
+    let held = upgrade.env.rule(hold_seal()).unwrap();
+    upgrade.apply(spec("Automatic", FAST)).await;
+    held.reached(1, SOON).await.map_err(|error| upgrade.env.explain(&error)).unwrap();
+    upgrade.kill_in("REBUILD_SEALED").await;
     finish(upgrade).await;
 }
