@@ -4,6 +4,8 @@ use std::path::{Path, PathBuf};
 
 use crate::error::{Context, Error, Result};
 
+const DEBUG_OPERATOR: &str = "target/debug/publication-operator";
+
 pub fn root() -> &'static Path {
     let manifest = Path::new(env!("CARGO_MANIFEST_DIR"));
     manifest.parent().unwrap_or(manifest)
@@ -27,8 +29,17 @@ pub fn leash() -> Result<PathBuf> {
 /// The operator under test: `PUBLICATION_OPERATOR_BIN`, else the debug build.
 pub fn operator() -> Result<PathBuf> {
     let path = std::env::var_os("PUBLICATION_OPERATOR_BIN").map(PathBuf::from);
-    let path = path.unwrap_or_else(|| root().join("target/debug/publication-operator"));
+    let path = path.unwrap_or_else(|| root().join(DEBUG_OPERATOR));
     existing(path, "cargo build, or PUBLICATION_OPERATOR_BIN=<path to the binary>")
+}
+
+/// The operator under test, or the debug build if that is the shipped binary, which has no switches for tests.
+pub fn debug_operator() -> Result<PathBuf> {
+    let tested = operator()?;
+    if tested.ends_with("target/image/publication-operator") {
+        return existing(root().join(DEBUG_OPERATOR), "cargo build");
+    }
+    Ok(tested)
 }
 
 /// The operator of a release. `tools/released-operator` builds it and sets the variable.

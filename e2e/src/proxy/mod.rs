@@ -13,7 +13,7 @@ mod tls;
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
 
 use http::Request;
@@ -49,6 +49,12 @@ pub enum Door {
     Slammed,
 }
 
+/// Changes statements on their way. The rules, the log and the server get the new text.
+pub trait Rewriter: Send + Sync {
+    /// Another body for this request, if it is to be changed.
+    fn rewrite(&self, statement: &Statement) -> Option<String>;
+}
+
 /// Orders the records of all proxies of this process.
 static SEQUENCE: AtomicU64 = AtomicU64::new(0);
 
@@ -59,6 +65,7 @@ struct Shared {
     tls: Option<Tls>,
     rules: Mutex<Vec<Installed>>,
     overlay: Mutex<Option<Overlay>>,
+    rewriters: Mutex<Vec<Weak<dyn Rewriter>>>,
     log: Mutex<Log>,
     connections: AtomicU64,
 }
@@ -92,6 +99,7 @@ impl FaultProxy {
             tls,
             rules: Mutex::default(),
             overlay: Mutex::default(),
+            rewriters: Mutex::default(),
             log: Mutex::default(),
             connections: AtomicU64::new(0),
         });
@@ -139,6 +147,11 @@ impl FaultProxy {
     /// Rewrites reads with this overlay from now on, instead of the one before.
     pub fn overlay(&self, overlay: Option<Overlay>) {
         *lock(&self.shared.overlay) = overlay;
+    }
+
+    /// Shows each statement to the rewriter, for as long as the caller keeps that.
+    pub fn rewrite_with(&self, rewriter: &Arc<impl Rewriter + 'static>) {
+        lock(&self.shared.rewriters).push(Arc::downgrade(rewriter) as _);
     }
 
     /// Back when the accept loop has done so.
@@ -265,8 +278,12 @@ async fn speak<S: AsyncRead + AsyncWrite + Unpin>(stream: S, number: u64, shared
 
 async fn handle(request: Request<Incoming>, number: u64, shared: Arc<Shared>) -> forward::Answer {
     let (parts, body) = request.into_parts();
-    let body = body.collect().await.context("the client's request")?.to_bytes();
-    let statement = Arc::new(Statement::read(&parts.uri, &body));
+    let mut body = body.collect().await.context("the client's request")?.to_bytes();
+    let mut statement = Arc::new(Statement::read(&parts.uri, &body));
+    if let Some(text) = lock(&shared.rewriters).iter().find_map(|it| it.upgrade()?.rewrite(&statement)) {
+        body = text.into();
+        statement = Arc::new(Statement::read(&parts.uri, &body));
+    }
     let body = match &*lock(&shared.overlay) {
         Some(overlay) if statement.kind == StatementKind::Select => {
             overlay.rewrite(&String::from_utf8_lossy(&body)).into()

@@ -5,6 +5,7 @@ use crate::stage::{SOON, SPACE, Stage, expect};
 use publication_e2e::error::Context;
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM};
+use publication_e2e::operator::OperatorLaunch;
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::writers::{EVENTS, FIRST_ID, Writer, Writers, events};
 use publication_e2e::{Result, paths};
@@ -50,6 +51,17 @@ impl Stage {
         })
         .await?;
         self.grant_rebuilds().await
+    }
+
+    /// Replaces a shipped operator with the debug build until the end of the case.
+    pub async fn use_test_build(&mut self) -> Result<()> {
+        let program = paths::debug_operator()?;
+        if program == paths::operator()? || self.env.operators.len() > 1 {
+            return Ok(());
+        }
+        self.env.operator(0)?.terminate(SOON).await?;
+        let launch = OperatorLaunch::new("test-build", self.env.operator_kubeconfig.clone());
+        self.env.launch_operator(OperatorLaunch { program: Some(program), ..launch }).await.map(drop)
     }
 
     /// Runs what `grants` prints for rebuilds in the present database.
@@ -190,6 +202,10 @@ impl Stage {
 
     /// Creates the TableRebuild `name` of `events`, with these further fields.
     pub async fn rebuild_as(&self, name: &str, more: Value) -> Result<()> {
+        self.env.apply(&self.rebuild_manifest(name, &more)).await
+    }
+
+    pub fn rebuild_manifest(&self, name: &str, more: &Value) -> Value {
         let mut object = json!({
             "apiVersion": "clickhouse.dpone.dev/v1alpha1", "kind": "TableRebuild", "metadata": {"name": name, "namespace": SPACE},
             "spec": {
@@ -198,7 +214,7 @@ impl Stage {
             },
         });
         object["spec"].as_object_mut().unwrap().extend(more.as_object().cloned().unwrap_or_default());
-        self.env.apply(&object).await
+        object
     }
 
     pub async fn rebuild(&self, more: Value) -> Result<()> {

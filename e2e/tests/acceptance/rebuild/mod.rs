@@ -3,8 +3,10 @@
 mod backfill;
 mod bed;
 mod command;
+mod compared;
 mod engines;
 mod faults;
+mod maintenance;
 mod marks;
 mod migrations;
 mod model;
@@ -28,6 +30,7 @@ use serde_json::{Value, json};
 pub const AREA: &[&[Case]] = &[
     CASES,
     command::CASES,
+    compared::CASES,
     scale::CASES,
     writers::CASES,
     marks::CASES,
@@ -36,6 +39,7 @@ pub const AREA: &[&[Case]] = &[
     backfill::inputs::CASES,
     backfill::uncompared::CASES,
     rebalance::CASES,
+    maintenance::CASES,
 ];
 
 const CASES: &[Case] = &[

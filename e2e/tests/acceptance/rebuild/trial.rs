@@ -11,6 +11,7 @@ use uuid::Uuid;
 
 /// One copies while the other switches. More would only poll for their turn to pause.
 const AT_ONCE: usize = 2;
+const ONLY_COMPARISON: &str = "clickhouse.dpone.dev/test-only-comparison";
 const SETTINGS: &[(&str, &str)] = &[
     ("insert_deduplicate", "0"),
     ("async_insert", "0"),
@@ -68,24 +69,33 @@ impl<'a> Trial<'a> {
 
     /// `{table}` stands for the target, and `{db}` for its database.
     pub async fn sql_on(&self, member: usize, statement: &str) -> Result<String> {
+        self.sql_with(member, statement, &[]).await
+    }
+
+    pub async fn sql_with(&self, member: usize, statement: &str, more: &[(&str, &str)]) -> Result<String> {
         let database = &self.stage.database;
         let statement =
             statement.replace("{table}", &format!("{database}.{}", self.target)).replace("{db}", database);
-        self.stage.env.cluster.member(member)?.sql_with(&statement, SETTINGS).await
+        self.stage.env.cluster.member(member)?.sql_with(&statement, &[SETTINGS, more].concat()).await
     }
 
     pub async fn sql(&self, statement: &str) -> Result<String> {
         self.sql_on(0, statement).await
     }
 
+    /// Waits until each replica has fetched the parts of this table.
+    pub async fn sync(&self, table: &str) -> Result<()> {
+        if self.stage.env.cluster.members.len() == 1 {
+            return Ok(());
+        }
+        self.sql_everywhere(&format!("SYSTEM SYNC REPLICA {table} LIGHTWEIGHT")).await
+    }
+
     /// The answer of each replica, once it has fetched the target's parts.
     pub async fn read_everywhere(&self, query: &str) -> Result<Vec<String>> {
-        let members = self.stage.env.cluster.members.len();
+        self.sync("{table}").await?;
         let mut answers = Vec::new();
-        for member in 0..members {
-            if members > 1 {
-                self.sql_on(member, "SYSTEM SYNC REPLICA {table} LIGHTWEIGHT").await?;
-            }
+        for member in 0..self.stage.env.cluster.members.len() {
             answers.push(self.sql_on(member, query).await?);
         }
         Ok(answers)
@@ -130,18 +140,26 @@ impl<'a> Trial<'a> {
     }
 
     /// Starts a rebuild with these further fields. It waits for [`Self::switch`].
-    pub async fn start(&self, mut spec: Value) -> Result<()> {
-        // The test's own inserts have the old columns.
-        let accepted = spec["accept"].as_array().cloned().unwrap_or_default();
-        spec["accept"] = accepted.into_iter().chain([json!("ChangedColumns")]).collect();
-        spec["cutover"] = json!("Manual");
-        self.start_with_only(spec).await
+    pub async fn start(&self, spec: Value) -> Result<()> {
+        self.start_with_only(with_manual_cutover(spec)).await
     }
 
-    pub async fn start_with_only(&self, mut spec: Value) -> Result<()> {
+    /// Like [`Self::start`], but only the comparison of the two tables can notice a change.
+    /// The case must call [`Stage::use_test_build`] first. [`is_of_test_build`] shows that it took effect.
+    pub async fn start_in_test_build(&self, spec: Value) -> Result<()> {
+        let mut object = self.manifest(with_manual_cutover(spec));
+        object["metadata"]["annotations"] = json!({ONLY_COMPARISON: "true"});
+        self.stage.env.apply(&object).await
+    }
+
+    pub async fn start_with_only(&self, spec: Value) -> Result<()> {
+        self.stage.env.apply(&self.manifest(spec)).await
+    }
+
+    fn manifest(&self, mut spec: Value) -> Value {
         spec["target"] = json!(self.target);
         spec["candidate"] = json!(self.candidate);
-        self.stage.rebuild_as(&self.object, spec).await
+        self.stage.rebuild_manifest(&self.object, &spec)
     }
 
     pub async fn change(&self, spec: Value) -> Result<()> {
@@ -160,6 +178,19 @@ impl<'a> Trial<'a> {
             (status["outcome"].is_string() || is_current && test(status)).then(|| status.clone())
         };
         self.stage.env.control_plane.wait_for(Kind::Rebuild, SPACE, &self.object, LONG, what, found).await
+    }
+
+    /// Unlike [`Self::wait`], it waits while the rebuild is blocked, and fails if that ends without passing the test.
+    pub async fn watch(&self, what: &str, mut test: impl FnMut(&Value) -> bool + Send) -> Result<Value> {
+        let found = |object: &Value| {
+            let status = &object["status"];
+            if status["observedGeneration"] == object["metadata"]["generation"] && test(status) {
+                return Some(Ok(status.clone()));
+            }
+            (status["phase"] == "Completed")
+                .then(|| Err(Error::other(format!("ended before {what}"), status)))
+        };
+        self.stage.env.control_plane.wait_for(Kind::Rebuild, SPACE, &self.object, LONG, what, found).await?
     }
 
     pub async fn caught_up(&self) -> Result<Value> {
@@ -208,13 +239,19 @@ impl<'a> Trial<'a> {
         }
     }
 
-    /// Removes the object and the tables, which would slow down later trials.
-    pub async fn remove(&self) -> Result<()> {
+    /// Deletes the object, if there is one, and waits until it is gone.
+    pub async fn cancel(&self) -> Result<()> {
         let plane = &self.stage.env.control_plane;
         if plane.object(Kind::Rebuild, SPACE, &self.object).await?.is_some() {
             plane.delete(Kind::Rebuild, SPACE, &self.object).await?;
             plane.wait_gone(Kind::Rebuild, SPACE, &self.object, LONG).await?;
         }
+        Ok(())
+    }
+
+    /// Removes the object and the tables, which would slow down later trials.
+    pub async fn remove(&self) -> Result<()> {
+        self.cancel().await?;
         for member in 0..self.stage.env.cluster.members.len() {
             for table in self.tables_on(member).await? {
                 self.sql_on(member, &format!("DROP TABLE IF EXISTS {{db}}.`{table}`")).await?;
@@ -222,6 +259,19 @@ impl<'a> Trial<'a> {
         }
         Ok(())
     }
+}
+
+fn with_manual_cutover(mut spec: Value) -> Value {
+    // The test's own inserts have the old columns.
+    let accepted = spec["accept"].as_array().cloned().unwrap_or_default();
+    spec["accept"] = accepted.into_iter().chain([json!("ChangedColumns")]).collect();
+    spec["cutover"] = json!("Manual");
+    spec
+}
+
+/// The operator has obeyed [`Trial::start_in_test_build`], which a release binary does not.
+pub fn is_of_test_build(status: &Value) -> Result<()> {
+    warns_of(status, &["test build"])
 }
 
 /// The replicated form of an engine, with a Keeper path of the table's own.

@@ -1,0 +1,93 @@
+//! Generated rebuilds, backfills and rebalances, while a client writes and an administrator maintains the tables.
+//! The right result is what plain SQL makes of the old rows at the switch. `REBUILD_SEEDS=0..60` plays more seeds.
+
+mod chore;
+mod judge;
+mod play;
+mod sabotage;
+mod scenario;
+mod tables;
+mod writer;
+
+use super::model::chosen_seeds;
+use super::trial::play_all;
+use crate::case::{Case, case};
+use crate::shapes::{ONE_SERVER, TWO_BY_ONE, UNEVEN};
+use crate::stage::Stage;
+use publication_e2e::proxy::FaultProxy;
+use publication_e2e::{Error, Result};
+use scenario::Build::{self, Shipped, Test};
+use scenario::Scenario;
+use tables::Variant::{self, Backfill, Rebalance, Rebuild};
+
+pub const CASES: &[Case] = &[
+    case("maintained_rebuilds_as_shipped", 2, |s| Box::pin(seeds(s, Rebuild, Shipped, "0..3"))),
+    case("maintained_rebuilds_in_the_test_build", 2, |s| Box::pin(seeds(s, Rebuild, Test, "3..6"))),
+    case("maintained_rebuilds_on_one_server_as_shipped", ONE_SERVER, |s| {
+        Box::pin(seeds(s, Rebuild, Shipped, "6..9"))
+    }),
+    case("maintained_rebuilds_on_one_server_in_the_test_build", ONE_SERVER, |s| {
+        Box::pin(seeds(s, Rebuild, Test, "9..12"))
+    }),
+    case("maintained_backfills_as_shipped", ONE_SERVER, |s| Box::pin(seeds(s, Backfill, Shipped, "2..4"))),
+    case("maintained_backfills_in_the_test_build", ONE_SERVER, |s| {
+        Box::pin(seeds(s, Backfill, Test, "0..2"))
+    }),
+    case("maintained_rebalances_as_shipped", TWO_BY_ONE, |s| Box::pin(seeds(s, Rebalance, Shipped, "2..4"))),
+    case("maintained_rebalances_in_the_test_build", TWO_BY_ONE, |s| {
+        Box::pin(seeds(s, Rebalance, Test, "0..2"))
+    }),
+    case("maintained_backfills_on_replicas_in_the_test_build", 2, |s| {
+        Box::pin(seeds(s, Backfill, Test, "5..7"))
+    }),
+    case("maintained_rebalances_on_replicas_in_the_test_build", UNEVEN, |s| {
+        Box::pin(seeds(s, Rebalance, Test, "5..7"))
+    }),
+];
+
+/// The proxies' logs are emptied after so many seeds, because they would fill the memory.
+const BATCH: usize = 20;
+
+// proves: Y-3, Y-12, Y-14, Y-15
+async fn seeds(s: &mut Stage, variant: Variant, build: Build, default: &str) -> Result<()> {
+    if build == Test {
+        s.use_test_build().await?;
+    }
+    s.allow_rebuilds(|_| {}).await?;
+    match variant {
+        Rebuild => {}
+        Backfill => s.grant_besides("--backfill").await?,
+        Rebalance => s.grant_besides("--rebalance").await?,
+    }
+    let scenarios =
+        chosen_seeds(default)?.into_iter().map(|seed| Scenario::generate(seed, variant, build, s.lane));
+    let (logged, unlogged): (Vec<_>, Vec<_>) = scenarios.partition(|it| it.has_query_log);
+    let verdict = play_in_batches(s, &logged).await;
+    if !unlogged.is_empty() {
+        remove_query_logs(s).await?;
+    }
+    verdict.and(play_in_batches(s, &unlogged).await)
+}
+
+async fn play_in_batches(s: &Stage, scenarios: &[Scenario]) -> Result<()> {
+    let mut verdict = Ok(());
+    for batch in scenarios.chunks(BATCH) {
+        s.env.proxies.iter().for_each(FaultProxy::clear_log);
+        let named = batch.iter().map(|it| (format!("seed_{}", it.seed), it));
+        let played = play_all(s, named, async |trial, scenario| {
+            play::play(trial, scenario).await.map_err(|error| Error::other(error.to_string(), scenario))
+        });
+        verdict = verdict.and(played.await);
+    }
+    verdict
+}
+
+async fn remove_query_logs(s: &mut Stage) -> Result<()> {
+    s.spoilt = true;
+    for member in 0..s.env.cluster.members.len() {
+        s.env.cluster.member(member)?.configure(r#"<query_log remove="1"/>"#).await?;
+        s.env.kill_member(member).await?;
+        s.env.restart_member(member).await?;
+    }
+    s.env.cluster.sql_everywhere("DROP TABLE IF EXISTS system.query_log SYNC").await
+}
