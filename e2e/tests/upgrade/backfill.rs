@@ -48,7 +48,8 @@ async fn finish(upgrade: Upgrade) -> (Environment, Value) {
 /// The released record has no sums of the rows that were fed, so the candidate must be empty when today's operator sends its first chunk.
 async fn starts_again(upgrade: Upgrade) {
     let first_chunk = upgrade.env.rule(on_copy(Fault::HoldRequest)).unwrap();
-    let servers = Vec::from_iter(upgrade.env.cluster.members.iter().map(|member| member.client()));
+    let servers =
+        Vec::from_iter(upgrade.env.cluster.members.iter().map(publication_e2e::cluster::Member::client));
     let is_emptied = async {
         first_chunk.reached(1, SOON).await.unwrap();
         for server in servers {

@@ -256,7 +256,7 @@ impl RebuildPort for Ports {
         Vec::new()
     }
 
-    async fn logs_queries(&self) -> Result<bool, Finding> {
+    async fn logs_queries(&self, _: u64) -> Result<bool, Finding> {
         Ok(true)
     }
 

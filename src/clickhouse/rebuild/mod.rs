@@ -261,8 +261,8 @@ impl RebuildPort for Servers<'_> {
         .await
     }
 
-    async fn logs_queries(&self) -> Result<bool, Finding> {
-        let recent = self.logged::<(String,)>(sql::logs_queries).await?;
+    async fn logs_queries(&self, since_ms: u64) -> Result<bool, Finding> {
+        let recent = self.logged::<(String,)>(|| sql::logs_queries(since_ms)).await?;
         Ok(recent.iter().all(|rows| rows.as_ref().is_some_and(|it| !it.is_empty())))
     }
 
@@ -378,13 +378,16 @@ impl RebuildPort for Servers<'_> {
         effort: Effort,
     ) -> Result<Vec<Reading>, QueryError> {
         let endpoint = self.connection.endpoint_of(server).await.ok_or(QueryError::NoAnswer)?;
+        let mut more = [vec![pinned::WITH_SETTINGS], pinned::newer(method, server)].concat();
         let query = match &query {
             Comparison::Parts { of_candidate, names, offsets, started_seconds } => {
                 sums::of_parts(method, server, *of_candidate, names, offsets.as_ref(), *started_seconds)
             }
-            Comparison::Merged(merging) => merged::compare(method, merging),
+            Comparison::Merged(merging) => {
+                more.extend(pinned::MERGING);
+                merged::compare(method, merging)
+            }
         };
-        let more = [vec![pinned::WITH_SETTINGS], pinned::newer(method, server)].concat();
         let rows = self.read_rows::<ReadingRow>(endpoint, &query, effort, &more).await;
         Ok(rows.map_err(query_error)?.into_iter().map(Reading::from).collect())
     }

@@ -25,6 +25,9 @@ pub(super) const DETERMINISTIC: [(&str, &str); 5] = [
 /// It allows a SETTINGS clause, and still no write.
 pub(super) const WITH_SETTINGS: (&str, &str) = ("readonly", "2");
 
+/// FINAL keeps a block of each part in memory, for each of its threads.
+pub(super) const MERGING: [(&str, &str); 2] = [("max_final_threads", "1"), ("max_block_size", "8192")];
+
 /// Only some versions have these settings.
 pub(super) const NEWER: [(&str, &str); 3] = [
     // These two override `insert_deduplicate`.

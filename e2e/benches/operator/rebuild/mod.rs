@@ -97,7 +97,9 @@ async fn compare(env: &Environment, shape: Shape, rows: u64) -> Result<Vec<Figur
     let peaks = table.peaks().await?;
     figures.extend(table.judge(&name("operator")).await?.map(|figure| figure.goal(0.0)));
     figures.extend([
-        Figure::new(name("rebuild"), "ms", ms(time)).against(ms(time_by_hand)).goal_times(1.5),
+        Figure::new(name("rebuild"), "ms", ms(time))
+            .against(ms(time_by_hand))
+            .goal_times(if shape.merges_rows() { 1.5 } else { 1.0 }),
         Figure::new(name("pause"), "ms", status.pause_ms()).goal(500.0),
         Figure::new(name("longest statement"), "ms", peaks.statement_ms).against(by_hand.statement_ms),
         Figure::new(name("peak query memory"), "MiB", peaks.memory_mib).against(by_hand.memory_mib),

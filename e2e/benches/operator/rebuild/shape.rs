@@ -43,7 +43,7 @@ impl Shape {
     }
 
     /// An engine that merges rows gets its key reordered, so that it merges the same ones.
-    fn merges_rows(self) -> bool {
+    pub fn merges_rows(self) -> bool {
         matches!(self, Self::Replacing | Self::Summing)
     }
 

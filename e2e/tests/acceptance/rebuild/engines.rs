@@ -1,8 +1,9 @@
 //! Y-5: engines whose merges change rows. A twin of the target gets the same inserts, and is never rebuilt.
 
 use super::trial::{Table, Trial, has_outcome, play_all, stops_with};
-use crate::stage::Stage;
+use crate::stage::{Stage, expect};
 use publication_e2e::Result;
+use publication_e2e::proxy::{Fault, Rule};
 use serde_json::json;
 
 /// A target and its candidate.
@@ -115,6 +116,39 @@ pub async fn merging(s: &mut Stage) -> Result<()> {
         s.unmarked().await?;
     }
     Ok(())
+}
+
+/// The comparison then groups the rows itself. Only the target has merged them, and it has lost a part that nothing else shows.
+// proves: Y-15
+pub async fn without_memory_for_final(s: &mut Stage) -> Result<()> {
+    s.allow_rebuilds(|_| {}).await?;
+    let shapes = [0, 4, 5, 6].map(|at| (format!("shape_{at}"), &SHAPES[at]));
+    play_all(s, shapes.into_iter(), async |trial, shape| {
+        let (family, arguments) = shape.engines[0].split_once('(').unwrap_or((shape.engines[0], ")"));
+        let (columns, engine) = (shape.columns, &format!("{family}MergeTree({arguments}"));
+        let keys = "ORDER BY (a, b) SETTINGS max_bytes_to_merge_at_max_space_in_pool = 1";
+        let old = Table { columns, engine, keys };
+        trial.create(old, Table { keys: "ORDER BY (b, a)", ..old }).await?;
+        for n in 0..3 {
+            let (values, rows) = (shape.values.replace("{n}", &n.to_string()), 1_000 - 100 * n);
+            trial.sql(&format!("INSERT INTO {{table}} SELECT {values} FROM numbers({rows})")).await?;
+        }
+        let no_memory = Rule::new(Fault::Exception(241)).containing(&trial.candidate).containing("__differs");
+        let no_memory = s.env.rule(no_memory.containing("FINAL WHERE _partition_id IN ('all'").lasting())?;
+        trial.start(json!({})).await?;
+        trial.caught_up().await?;
+        trial.suspend().await?;
+        let middle = trial.sql("SELECT DISTINCT _part FROM {table} ORDER BY _part LIMIT 1, 1").await?;
+        trial.sql(&format!("ALTER TABLE {{table}} DROP PART '{}'", middle.trim())).await?;
+        trial.sql("OPTIMIZE TABLE {table} FINAL").await?;
+        let read = shape.read.replace("{final}", "FINAL");
+        let wanted = trial.sql(&read).await?;
+        trial.change(json!({"suspend": false})).await?;
+        has_outcome(&trial.switch().await?, &["Succeeded"])?;
+        expect("queries without memory", &no_memory.hits(), &3)?;
+        expect("the rows", &trial.sql(&read).await?, &wanted)
+    })
+    .await
 }
 
 // proves: Y-1, Y-3, Y-5

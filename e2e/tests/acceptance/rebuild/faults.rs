@@ -110,6 +110,21 @@ pub async fn backs_out(s: &mut Stage) -> Result<()> {
     s.has_every_row(writers, ("id", "1")).await
 }
 
+/// The publication refuses the seal, and inserts must not wait for `maxPauseSeconds` then.
+// proves: Y-7
+pub async fn changed_after_the_seal(s: &mut Stage) -> Result<()> {
+    s.allow_rebuilds(|_| {}).await?;
+    s.events().await?;
+    let sealed = s.env.rule(on(s, Fault::HoldRequest, StatementKind::Update, SEALED))?;
+    s.rebuild(json!({})).await?;
+    sealed.reached(1, LONG).await.map_err(|error| s.env.explain(&error))?;
+    s.on_first("DELETE FROM {db}.events WHERE id % 2 = 1").await?;
+    sealed.release();
+    s.rebuild_says("", "without a switch, because rebuild: the target or the candidate changed").await?;
+    s.rebuild_is("outcome", "Succeeded").await?;
+    s.everywhere_gives("SELECT count() FROM {db}.events", &(ROWS / 2).to_string()).await
+}
+
 /// A new operator finds a pause while one replica hangs. The other one must take inserts again.
 // proves: Y-7
 pub async fn beside_a_hanging_replica(s: &mut Stage) -> Result<()> {
@@ -258,12 +273,18 @@ pub async fn hide_before_the_pause(s: &Stage, spec: Value, statements: [&str; 2]
 }
 
 // proves: Y-8
+pub async fn part_replaced_during_the_switch(s: &mut Stage) -> Result<()> {
+    let attach = corrected_part(s).await?;
+    dropped_part(s, "", ["SELECT 1", attach]).await
+}
+
+// proves: Y-15
 pub async fn part_replaced_before_the_pause(s: &mut Stage) -> Result<()> {
     let attach = corrected_part(s).await?;
-    let detach = format!("ALTER TABLE {{db}}.events DETACH PART '{}'", three_parts(s, "", "SELECT 1").await?);
-    hide_before_the_pause(s, json!({}), [&detach, attach]).await?;
-    s.rebuild_says("Failed", "lost a part").await?;
-    s.env.control_plane.delete(Kind::Rebuild, SPACE, &s.database).await
+    let drop = format!("ALTER TABLE {{db}}.events DROP PART '{}'", three_parts(s, "", "SELECT 1").await?);
+    hide_before_the_pause(s, json!({}), [&drop, attach]).await?;
+    s.rebuild_is("outcome", "Succeeded").await?;
+    s.everywhere_gives("SELECT count(), countIf(user_id = 2) FROM {db}.events", "30\t10").await
 }
 
 // proves: Y-3

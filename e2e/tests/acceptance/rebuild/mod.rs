@@ -52,6 +52,7 @@ const CASES: &[Case] = &[
     case("rebuild_with_checks_and_approval", 2, |s| Box::pin(with_checks_and_approval(s))),
     case("rebuild_of_merging_engines", ONE_SERVER, |s| Box::pin(engines::merging(s))),
     case("rebuild_of_replicated_merging_engines", 2, |s| Box::pin(engines::merging(s))),
+    case("rebuild_without_memory_for_final", ONE_SERVER, |s| Box::pin(engines::without_memory_for_final(s))),
     case("rebuild_that_would_change_rows", ONE_SERVER, |s| Box::pin(engines::would_change_rows(s))),
     case("rebuild_with_foreign_block_numbers", ONE_SERVER, |s| Box::pin(engines::foreign_block_numbers(s))),
     case("rebuild_beside_an_earlier_merge", ONE_SERVER, |s| Box::pin(engines::earlier_merge(s))),
@@ -69,6 +70,7 @@ const CASES: &[Case] = &[
     case("rebuild_throttled_under_writes", 2, |s| Box::pin(migrations::throttled(s))),
     case("rebuild_refusals", ONE_SERVER, |s| Box::pin(refusals::before_the_start(s))),
     case("rebuild_backs_out", 2, |s| Box::pin(faults::backs_out(s))),
+    case("rebuild_backs_out_of_a_broken_seal", ONE_SERVER, |s| Box::pin(faults::changed_after_the_seal(s))),
     case("rebuild_beside_a_hanging_replica", 2, |s| Box::pin(faults::beside_a_hanging_replica(s))),
     case("rebuild_audit", 2, |s| Box::pin(faults::audit(s))).by_default(),
     case("rebuild_audit_of_a_dropped_part", 2, |s| {
@@ -97,6 +99,9 @@ const CASES: &[Case] = &[
         Box::pin(faults::harmless_during_the_switch(s, mark))
     }),
     case("rebuild_audit_of_a_replaced_part", ONE_SERVER, |s| {
+        Box::pin(faults::part_replaced_during_the_switch(s))
+    }),
+    case("rebuild_repairs_a_part_that_is_replaced_before_the_pause", ONE_SERVER, |s| {
         Box::pin(faults::part_replaced_before_the_pause(s))
     }),
     case("rebuild_operator_killed_at_every_step", 2, |s| Box::pin(faults::killed_at_every_step(s, None))),

@@ -65,16 +65,16 @@ pub(super) async fn audit(
         }
     }
     let doubt = if record.groups.iter().flat_map(|it| &it.sealed).any(|seal| seal.contents.is_none()) {
-        Doubt::TheCopy
+        Doubt::Copy
     } else if asks_the_log {
-        Doubt::TheTarget
+        Doubt::Target
     } else {
         // It takes inserts by now, so its parts cannot show what has happened to it just before the switch.
-        Doubt::TheCandidate
+        Doubt::Candidate
     };
     let hidden = hidden_change(run.port, record, &snapshot, record.unchecked_since_ms(), doubt).await?;
     late_rows = late_rows.or(hidden.map(|_| 0));
-    run.record.query_log_missing = asks_the_log && !run.port.logs_queries().await?;
+    run.record.query_log_missing = asks_the_log && !run.port.logs_queries(before.taken_ms()).await?;
     run.record.late_blocks = late_blocks;
     run.record.ending = Some(Ending::Switched { old_table, late_rows });
     Ok(())

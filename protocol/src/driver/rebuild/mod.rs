@@ -142,6 +142,7 @@ pub async fn pass(port: &impl RebuildPort, request: &Request, memory: &mut Memor
     (memory.view.is_suspended, memory.view.is_proving) = (false, false);
     match with_record(port, request, memory).await {
         Ok(report) => report,
+        Err(Stop::Later(ms, None)) if memory.view.is_suspended => Report::Again(ms, None),
         Err(Stop::Later(ms, why)) => {
             Report::Again(ms, why.or(memory.view.copies_again()).or(memory.steps.retrying()))
         }

@@ -25,6 +25,8 @@ use crate::types::rule::Rule;
 
 /// How long the status may take to show the pause.
 const SHOWN_WITHIN_MS: u64 = 5_000;
+/// The publication usually dispatches sooner, and further reads would only delay it.
+const RECHECK_MS: u64 = 2_000;
 
 /// The tables in the order in which they are paused: each level of feeding tables, then the target, and last the candidate.
 fn levels(record: &Rebuild) -> Vec<Vec<TableName>> {
@@ -113,13 +115,26 @@ impl<P: RebuildPort> Switch<'_, '_, P> {
         self.note_unswitched(port.now().wall_ms);
         self.run.save().await?;
         self.doing = "waiting for the publication";
+        self.wait_for_the_dispatch().await
+    }
+
+    /// It fails if a table has changed since the seal, because the publication would never dispatch then.
+    async fn wait_for_the_dispatch(&mut self) -> Step<()> {
+        let (port, both) = (self.run.port, SnapshotRequest::of(&self.run.record.names));
+        let (mut checked_ms, mut still_sealed) = (self.run.now_ms(), Ok(()));
         loop {
             let asked_ms = port.now().wall_ms;
             if read_fate(self.run).await?.0 != Fate::Unchanged {
                 return Ok(());
             }
+            // The EXCHANGE changes the tables too, so this counts only after the read above.
+            still_sealed.clone()?;
             self.note_unswitched(asked_ms);
             port.sleep(POLL_MS * 2).await;
+            if self.run.now_ms() > checked_ms + RECHECK_MS {
+                still_sealed = unchanged(&self.run.record, &port.snapshot(&both).await);
+                checked_ms = self.run.now_ms();
+            }
         }
     }
 

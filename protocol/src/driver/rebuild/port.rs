@@ -40,8 +40,8 @@ pub trait RebuildPort: Environment + Sync {
     fn output(&self, server: &ServerUuid, query: &str) -> impl Reply<Vec<Column>, QueryError>;
     /// Flushes the query log on every server, with the name of each.
     fn flush_logs(&self) -> impl Future<Output = Vec<(String, LocalOutcome)>> + Send;
-    /// Whether every server has a query log that is on, and not filtered.
-    fn logs_queries(&self) -> impl Reply<bool>;
+    /// Whether every server has a query log that is not filtered, and has a row from this time on.
+    fn logs_queries(&self, since_ms: u64) -> impl Reply<bool>;
     /// Y-8: the logged statements since this time that kill a mutation, or that mention the target and move parts, remove or hide
     /// rows, or end its numbering.
     fn hidden_changes(&self, names: &Names, since_ms: u64) -> impl Reply<Vec<Logged>>;

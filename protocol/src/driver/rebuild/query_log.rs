@@ -46,14 +46,14 @@ impl SurveyedLogs {
         now_seconds: u64,
     ) -> Result<Option<Vec<Writer>>, Finding> {
         flush(port).await?;
-        if !port.logs_queries().await? {
+        let oldest = now_seconds.saturating_sub(WRITER_SECONDS);
+        if !port.logs_queries(oldest * 1_000).await? {
             *self = Self::default();
             return Ok(None);
         }
         if self.tables != tables {
             *self = Self { tables, ..Self::default() };
         }
-        let oldest = now_seconds.saturating_sub(WRITER_SECONDS);
         let (mut from, mut span) =
             (oldest.max(self.until_seconds.saturating_sub(OVERLAP_SECONDS)), WRITER_SECONDS);
         loop {
@@ -116,10 +116,10 @@ impl Refused {
 /// What a statement may have spoilt. Each includes those before it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Doubt {
-    TheCandidate,
-    TheTarget,
+    Candidate,
+    Target,
     /// Rows have been copied that no comparison covers.
-    TheCopy,
+    Copy,
 }
 
 /// Finds a statement since this time whose effect a merge can hide from `system.parts`, and gives its verb.
@@ -146,10 +146,10 @@ pub(super) async fn hidden_change(
         };
         match verb.as_str() {
             _ if alters(&names.candidate) => true,
-            _ if doubt == Doubt::TheCandidate || !copies_the_target => false,
+            _ if doubt == Doubt::Candidate || !copies_the_target => false,
             // It may have changed some parts, whose new names the DELETE seemed to explain.
-            "KILL MUTATION" => doubt == Doubt::TheCopy && has_repeated_a_delete,
-            "POLICY" => doubt == Doubt::TheCopy,
+            "KILL MUTATION" => doubt == Doubt::Copy && has_repeated_a_delete,
+            "POLICY" => doubt == Doubt::Copy,
             "TO TABLE" | "RESTORE" => is_copied_by_blocks,
             "ATTACH PART" | "ATTACH PARTITION" => is_copied_by_blocks && alters(&names.target),
             // No merge hides that all blocks of a partition are gone.

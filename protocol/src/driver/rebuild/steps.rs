@@ -226,7 +226,7 @@ impl Steps {
                 &run.record,
                 &survey.snapshot,
                 run.record.unchecked_since_ms(),
-                Doubt::TheCopy,
+                Doubt::Copy,
             )
             .await?;
             run.record.compared_ms = Some(survey.snapshot.taken_ms());
@@ -239,7 +239,7 @@ impl Steps {
             )?;
         } else if let Some(since_ms) = self.comparer.relies_on_ms(run, method, &mut self.copy, &copiers)
             && let Some(verb) =
-                hidden_change(run.port, &run.record, &survey.snapshot, since_ms, Doubt::TheCopy).await?
+                hidden_change(run.port, &run.record, &survey.snapshot, since_ms, Doubt::Copy).await?
         {
             self.comparer.partitions.outdate();
             let advice = "if that keeps coming, stop it until the switch";

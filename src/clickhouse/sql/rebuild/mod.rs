@@ -21,8 +21,6 @@ use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::rebuild::{Background, Mark, QUERY_PREFIX, SnapshotRequest};
 use publication_protocol::unstable::server_error::{TABLE_UUID_MISMATCH, TOO_MANY_PARTS};
 
-const LAST_HOUR: &str = "event_date >= yesterday() AND event_time > now() - 3600";
-
 /// The clock, the tables, their databases' engines and the running statements. With `parts_of`, also paths, parts, mutations and
 /// the parts that a user has detached.
 pub(in crate::clickhouse) fn snapshot(ask: &SnapshotRequest) -> Vec<Inner> {
@@ -131,10 +129,11 @@ pub(in crate::clickhouse) fn has_query_log() -> Inner {
 
 /// The table stays when the log is turned off. If it is on, it has at least the operator's own queries. A row policy may show
 /// only those, and then the log counts as off too.
-pub(in crate::clickhouse) fn logs_queries() -> Inner {
+pub(in crate::clickhouse) fn logs_queries(since_ms: u64) -> Inner {
     let Inner(filtered) = super::preflight::filtered("'query_log'");
     Inner(format!(
-        "SELECT query_kind FROM system.query_log WHERE {LAST_HOUR} AND 'query_log' NOT IN ({filtered}) LIMIT 1"
+        "SELECT query_kind FROM system.query_log WHERE {} AND 'query_log' NOT IN ({filtered}) LIMIT 1",
+        since(since_ms)
     ))
 }
 

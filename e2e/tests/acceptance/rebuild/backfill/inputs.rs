@@ -51,19 +51,26 @@ async fn hidden_lookup(s: &mut Stage) -> Result<()> {
     const SOURCE: Table =
         Table { columns: "id UInt64, site UInt64", engine: "MergeTree", keys: "ORDER BY site" };
     s.allow_rebuilds(|_| {}).await?;
-    play_selected(s, [("joined", JOINED), ("filtered", FILTERED)], async |trial, query| {
-        trial.create_rollup(TOTALS, SOURCE).await?;
-        trial.create_beside("_sites", Table { columns: "site UInt64, owner UInt64", ..SOURCE }).await?;
-        trial.sql("INSERT INTO {table}_sites SELECT number, number % 2 FROM numbers(8)").await?;
-        trial.sql("INSERT INTO {table}_raw SELECT number, number % 10 FROM numbers(1000)").await?;
-        trial.sql(&format!("CREATE ROW POLICY half ON {{table}}_sites USING site < 4 TO {USER}")).await?;
-        trial.create_views("", &[query]).await?;
-        trial.start_with_only(json!({"backfill": {}})).await?;
-        stops_with(&trial.outcome().await?, "Blocked", "row policy")?;
-        trial.sql(&format!("CREATE ROW POLICY exempt ON {{table}}_sites USING 1 TO {USER}")).await?;
-        has_outcome(&trial.ending().await?, &["Succeeded"])?;
-        trial.has_rows(READ, query).await
-    })
+    let merged = JOINED.replace("_sites", "_all");
+    play_selected(
+        s,
+        [("joined", JOINED), ("filtered", FILTERED), ("merged", &merged)],
+        async |trial, query| {
+            trial.create_rollup(TOTALS, SOURCE).await?;
+            trial.create_beside("_sites", Table { columns: "site UInt64, owner UInt64", ..SOURCE }).await?;
+            let engine = format!("Merge('{{db}}', '^{}_sites$')", trial.target);
+            trial.sql(&format!("CREATE TABLE {{table}}_all AS {{table}}_sites ENGINE = {engine}")).await?;
+            trial.sql("INSERT INTO {table}_sites SELECT number, number % 2 FROM numbers(8)").await?;
+            trial.sql("INSERT INTO {table}_raw SELECT number, number % 10 FROM numbers(1000)").await?;
+            trial.sql(&format!("CREATE ROW POLICY half ON {{table}}_sites USING site < 4 TO {USER}")).await?;
+            trial.create_views("", &[query]).await?;
+            trial.start_with_only(json!({"backfill": {}})).await?;
+            stops_with(&trial.outcome().await?, "Blocked", "row policy")?;
+            trial.sql(&format!("CREATE ROW POLICY exempt ON {{table}}_sites USING 1 TO {USER}")).await?;
+            has_outcome(&trial.ending().await?, &["Succeeded"])?;
+            trial.has_rows(READ, query).await
+        },
+    )
     .await
 }
 

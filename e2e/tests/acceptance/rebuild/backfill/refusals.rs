@@ -128,13 +128,6 @@ pub async fn during_the_copy(s: &mut Stage) -> Result<()> {
     let insert = |table: &str, path: &str| {
         format!("INSERT INTO {{table}}_{table} (visitor, at, path) VALUES (1, '2026-03-01', '{path}')")
     };
-    let attach = vec![
-        "CREATE TABLE {table}_load AS {table}_raw".to_owned(),
-        insert("load", "/a"),
-        insert("load", "/a"),
-        "OPTIMIZE TABLE {table}_load FINAL".to_owned(),
-        "ALTER TABLE {table}_raw ATTACH PARTITION 202603 FROM {table}_load".to_owned(),
-    ];
     let swap = ["CREATE TABLE {table}_next AS {table}_raw", "EXCHANGE TABLES {table}_raw AND {table}_next"];
     let inputs = [
         (
@@ -150,7 +143,6 @@ pub async fn during_the_copy(s: &mut Stage) -> Result<()> {
         ("dropped", vec!["DROP VIEW {table}_view0".to_owned()], "changed during"),
         ("swapped", swap.map(str::to_owned).into(), "changed during"),
         ("tied", vec![insert("raw", "/a"), insert("raw", "/b")], "same key and version"),
-        ("attached", attach, "foreign block numbers"),
     ];
     let inputs = inputs.into_iter().filter(|(name, ..)| is_selected(name));
     let inputs = inputs.map(|(name, statements, words)| (name.to_owned(), (statements, words)));

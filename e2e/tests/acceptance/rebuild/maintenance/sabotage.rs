@@ -82,7 +82,7 @@ impl Saboteur {
             match self.sabotage.harm {
                 Harm::Skip => pieces[after] = filtered(format!("NOT ({VICTIMS})")),
                 Harm::Double => {
-                    pieces[after] = filtered(format!("arrayJoin(if({VICTIMS}, [1, 2], [1])) > 0"))
+                    pieces[after] = filtered(format!("arrayJoin(if({VICTIMS}, [1, 2], [1])) > 0"));
                 }
                 Harm::Alter => pieces[after - 1] = with_other_amounts(&pieces[after - 1]),
             }

@@ -9,6 +9,7 @@ use serde::Deserialize;
 #[derive(Debug, Deserialize)]
 pub struct Work {
     statements: u64,
+    /// This and `largest_read` leave out the comparison of a merging engine, which reads whole partitions.
     pub read_rows: u64,
     pub written_rows: u64,
     pub largest_read: u64,
@@ -25,8 +26,9 @@ impl Work {
     pub async fn since(trial: &Trial<'_>, microsecond: u64) -> Result<Self> {
         trial.stage.env.cluster.sql_everywhere("SYSTEM FLUSH LOGS").await?;
         let query = format!(
-            "SELECT count() AS statements, sum(log.read_rows) AS read_rows, sum(log.written_rows) AS written_rows, \
-             max(log.read_rows) AS largest_read, max(memory_usage) AS peak_memory, max(query_duration_ms) AS longest_ms \
+            "WITH if(query LIKE '%__differs%', 0, log.read_rows) AS read \
+             SELECT count() AS statements, sum(read) AS read_rows, sum(log.written_rows) AS written_rows, \
+             max(read) AS largest_read, max(memory_usage) AS peak_memory, max(query_duration_ms) AS longest_ms \
              FROM clusterAllReplicas(main, system.query_log) AS log \
              WHERE user = '{USER}' AND type != 'QueryStart' AND query LIKE '%{{db}}%{}%' \
              AND toUnixTimestamp64Micro(event_time_microseconds) > {microsecond} \

@@ -157,14 +157,14 @@ fn is_checked(round: &Round<'_, '_, impl RebuildPort>) -> bool {
 }
 
 fn of_source(round: &Round<'_, '_, impl RebuildPort>, chunk: Chunk) -> Option<Question> {
-    is_checked(round).then(|| match round.method.feed {
+    is_checked(round).then_some(match round.method.feed {
         Some(_) => Question::Fed { chunk, started_seconds: round.run.record.started_seconds },
         None => Question::Source(chunk),
     })
 }
 
 fn of_candidate(round: &Round<'_, '_, impl RebuildPort>, ranges: Ranges) -> Option<Question> {
-    is_checked(round).then(|| match round.method.feed {
+    is_checked(round).then_some(match round.method.feed {
         Some(_) => Question::Results { ranges, started_seconds: round.run.record.started_seconds },
         None => Question::Landed(ranges),
     })
