@@ -22,6 +22,7 @@ const PACE: Duration = Duration::from_millis(200);
 const INSERTS_PER_WRITER: u64 = 5;
 /// Each of 100 inserts a second logs its start and its end.
 const LOG_ROWS_PER_SECOND: u64 = 200;
+const COPIES: usize = 40;
 
 pub async fn measure() -> Result<Vec<Figure>> {
     let rows = chosen("BENCH_BUSY_ROWS", sized(10_000_000, 20_000))?;
@@ -96,21 +97,32 @@ async fn create_tables(env: &Environment, rows: u64) -> Result<()> {
     long(env, &format!("OPTIMIZE TABLE {DATABASE}.{TARGET} FINAL")).await.map(drop)
 }
 
-/// Adds the rows that the writers would have left in the hours until now.
+/// Adds the rows that the writers would have left in the last hour, and older ones. Writing a wide log takes minutes, so the older
+/// rows are copies of one part.
 async fn fill_the_log(env: &Environment, rows: usize) -> Result<()> {
     let server = env.cluster.member(0)?;
     server.flush_query_log().await?;
-    let fill = format!(
-        "INSERT INTO system.query_log (type, event_time, event_date, event_time_microseconds, query_start_time, query_id, \
+    // Otherwise its merges would run during the measurement.
+    long(env, "SYSTEM STOP MERGES system.query_log").await?;
+    let fill = |table: &str, rows: usize, end: &str| {
+        format!(
+            "INSERT INTO {table} (type, event_time, event_date, event_time_microseconds, query_start_time, query_id, \
          query_kind, is_initial_query, user, current_database, databases, tables, query) \
-         SELECT if(number % 2, 'QueryFinish', 'QueryStart'), now() - intDiv({rows} - number, {LOG_ROWS_PER_SECOND}) AS time, \
+         SELECT if(number % 2, 'QueryFinish', 'QueryStart'), {end} - intDiv({rows} - number, {LOG_ROWS_PER_SECOND}) AS time, \
          toDate(time), time, time, toString(intDiv(number, 2)), 'Insert', 1, '{}', 'default', ['{DATABASE}'], ['{DATABASE}.{TARGET}'], \
          'INSERT INTO {DATABASE}.{TARGET} (id, user_id, at) VALUES ' FROM numbers({rows})",
-        server.login().0
-    );
-    long(env, &fill).await?;
-    // Otherwise its merges would run during the measurement.
-    long(env, "OPTIMIZE TABLE system.query_log FINAL").await.map(drop)
+            server.login().0
+        )
+    };
+    let (recent, older) = (rows.min(3_600 * LOG_ROWS_PER_SECOND as usize), format!("{DATABASE}.older_log"));
+    long(env, &fill("system.query_log", recent, "now()")).await?;
+    long(env, &format!("CREATE TABLE {older} AS system.query_log")).await?;
+    long(env, &fill(&older, (rows - recent) / COPIES, "toDateTime(yesterday()) + 43200")).await?;
+    let month = number(env, "SELECT toYYYYMM(yesterday())").await?;
+    for _ in 0..COPIES {
+        long(env, &format!("ALTER TABLE system.query_log ATTACH PARTITION {month} FROM {older}")).await?;
+    }
+    Ok(())
 }
 
 async fn wait_for_the_cutover(env: &Environment, name: &str) -> Result<()> {
