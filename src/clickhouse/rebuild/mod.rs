@@ -268,9 +268,10 @@ impl RebuildPort for Servers<'_> {
 
     async fn hidden_changes(&self, names: &Names, since_ms: u64) -> Result<Vec<Logged>, Finding> {
         let each = self.logged(|| sql::hidden_changes(&names.target, since_ms)).await?;
-        let logged = |(database, head, verb): (_, _, String)| Logged {
+        let logged = |(database, head, verb, ids): (_, _, String, Vec<String>)| Logged {
             query: RunningQuery { database, head, ..RunningQuery::default() },
             verb: verb.trim().to_owned(),
+            partitions: ids.into_iter().collect(),
         };
         Ok(each.into_iter().flatten().flatten().map(logged).collect())
     }

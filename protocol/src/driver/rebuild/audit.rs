@@ -4,7 +4,7 @@ use super::compare::{Batch, Comparer};
 use super::failure::refused;
 use super::pair::sync;
 use super::port::{Effort, RebuildPort};
-use super::query_log::{Doubt, hidden_change};
+use super::query_log::{Doubt, hidden_changes};
 use super::reader::Reader;
 use super::run::Run;
 use super::stop::{Step, Stop};
@@ -72,8 +72,8 @@ pub(super) async fn audit(
         // It takes inserts by now, so its parts cannot show what has happened to it just before the switch.
         Doubt::Candidate
     };
-    let hidden = hidden_change(run.port, record, &snapshot, record.unchecked_since_ms(), doubt).await?;
-    late_rows = late_rows.or(hidden.map(|_| 0));
+    let hidden = hidden_changes(run.port, record, &snapshot, record.unchecked_since_ms(), doubt).await?;
+    late_rows = late_rows.or(hidden.first().map(|_| 0));
     run.record.query_log_missing = asks_the_log && !run.port.logs_queries(before.taken_ms()).await?;
     run.record.late_blocks = late_blocks;
     run.record.ending = Some(Ending::Switched { old_table, late_rows });
@@ -124,10 +124,13 @@ async fn judge(
             }
         }
     }
+    if parts().all(|it| it.rows() == seal.rows.old) {
+        return Ok(Verdict::AskTheLog);
+    }
     // Either a merge has removed rows, or a part between two others was dropped. A replica that is behind with its merges has more gaps.
-    let has_no_new_gap = parts().all(|it| it.rows() == seal.rows.old)
-        || parts().any(|it| it.gaps().iter().zip(&seal.gaps).all(|(now, sealed)| now <= sealed));
-    Ok(if has_no_new_gap { Verdict::AskTheLog } else { Verdict::Changed })
+    let has_no_new_gap =
+        parts().any(|it| it.gaps().iter().zip(&seal.gaps).all(|(now, sealed)| now <= sealed));
+    Ok(if has_no_new_gap && !run.record.counted { Verdict::AskTheLog } else { Verdict::Changed })
 }
 
 /// The method of the copy, with the names that the tables have now. There is none if one of them has been altered.

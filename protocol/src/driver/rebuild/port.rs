@@ -130,6 +130,8 @@ pub struct Logged {
     pub query: RunningQuery,
     /// In upper case, such as `DROP PART`.
     pub verb: String,
+    /// The ids of the partitions whose parts they name.
+    pub partitions: BTreeSet<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -5,8 +5,10 @@ use super::port::{Logged, RebuildPort};
 use crate::admission::activity::{Inlets, altered};
 use crate::driver::ports::Catalog;
 use crate::observation::rebuild::{SnapshotRequest, TableSnapshot};
+use crate::rebuild::changes::{void, void_all};
+use crate::rebuild::method::Method;
 use crate::rebuild::writers::Writer;
-use crate::record::rebuild::Rebuild;
+use crate::record::rebuild::{Group, Rebuild};
 use crate::sql::parse::TableName;
 use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
@@ -122,14 +124,14 @@ pub(super) enum Doubt {
     Copy,
 }
 
-/// Finds a statement since this time whose effect a merge can hide from `system.parts`, and gives its verb.
-pub(super) async fn hidden_change(
+/// Finds the statements since this time whose effect a merge can hide from `system.parts`.
+pub(super) async fn hidden_changes(
     port: &impl RebuildPort,
     record: &Rebuild,
     snapshot: &TableSnapshot,
     since_ms: u64,
     doubt: Doubt,
-) -> Result<Option<String>, Finding> {
+) -> Result<Vec<Logged>, Finding> {
     flush(port).await?;
     let names = &record.names;
     let copies_the_target = record.variant.backfill().is_none_or(|it| !it.kept.is_empty());
@@ -140,7 +142,7 @@ pub(super) async fn hidden_change(
         snapshot.servers.iter().flat_map(|it| &it.tables).filter(|it| record.uuids.old.contains(&it.uuid));
     let is_copied_by_blocks = tables
         .any(|it| ["MergeTree", "ReplacingMergeTree"].contains(&it.engine.trim_start_matches("Replicated")));
-    let is_hidden = |Logged { query, verb }: &Logged| {
+    let is_hidden = |Logged { query, verb, .. }: &Logged| {
         let alters = |table: &String| {
             altered(query).is_some_and(|it| it.database == names.database && it.table == *table)
         };
@@ -157,5 +159,15 @@ pub(super) async fn hidden_change(
             _ => alters(&names.target),
         }
     };
-    Ok(port.hidden_changes(names, since_ms).await?.into_iter().find(is_hidden).map(|it| it.verb))
+    Ok(port.hidden_changes(names, since_ms).await?.into_iter().filter(is_hidden).collect())
+}
+
+/// Voids what this hidden change may have spoilt: the partitions of the target's parts that it names, or else everything.
+pub(super) fn void_after(change: &Logged, groups: &mut [Group], method: &Method) {
+    let is_of_target = altered(&change.query).is_some_and(|it| it == method.mapping.old.name);
+    if is_of_target && change.verb.ends_with(" PART") && !change.partitions.is_empty() {
+        void(groups, method, &change.partitions);
+    } else {
+        void_all(groups);
+    }
 }

@@ -7,8 +7,8 @@ use super::drain::send_queued_inserts;
 use super::pair::{Pair, check_kept};
 use super::pause;
 use super::pause::Switch;
-use super::port::{Question, RebuildPort, Tally};
-use super::query_log::{Doubt, Refused, SurveyedLogs, hidden_change};
+use super::port::{Logged, Question, RebuildPort, Tally};
+use super::query_log::{Doubt, Refused, SurveyedLogs, hidden_changes, void_after};
 use super::reader::Reader;
 use super::rehearsal::{Rehearsal, time_the_drain, time_the_seal};
 use super::request::{Readiness, Wish};
@@ -221,7 +221,7 @@ impl Steps {
     async fn follow_the_log(&mut self, run: &mut Run<'_, impl RebuildPort>, survey: &Survey) -> Step<()> {
         let (method, copiers) = (&survey.method, Copier::all(&run.record, &survey.snapshot)?);
         if method.needs_the_log() {
-            let hidden = hidden_change(
+            let hidden = hidden_changes(
                 run.port,
                 &run.record,
                 &survey.snapshot,
@@ -230,16 +230,20 @@ impl Steps {
             )
             .await?;
             run.record.compared_ms = Some(survey.snapshot.taken_ms());
-            let Some(verb) = hidden else { return Ok(()) };
+            let Some(Logged { verb, .. }) = hidden.first() else { return Ok(()) };
             self.copy.cleaner.correct(
                 run,
                 0..copiers.len(),
                 &format!("a statement with {verb}"),
-                void_all,
+                |groups| {
+                    for change in &hidden {
+                        void_after(change, groups, method);
+                    }
+                },
             )?;
         } else if let Some(since_ms) = self.comparer.relies_on_ms(run, method, &mut self.copy, &copiers)
-            && let Some(verb) =
-                hidden_change(run.port, &run.record, &survey.snapshot, since_ms, Doubt::Copy).await?
+            && let Some(Logged { verb, .. }) =
+                hidden_changes(run.port, &run.record, &survey.snapshot, since_ms, Doubt::Copy).await?.first()
         {
             self.comparer.partitions.outdate();
             let advice = "if that keeps coming, stop it until the switch";

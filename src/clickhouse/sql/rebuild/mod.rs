@@ -171,12 +171,13 @@ fn since(ms: u64) -> String {
 pub(in crate::clickhouse) fn hidden_changes(target: &str, since_ms: u64) -> Inner {
     const VERBS: &str = r"(?i)\b((?:DROP|DETACH|ATTACH)\s*PART(?:ITION)?|TO\s*TABLE|KILL\s*MUTATION|^\s*TRUNCATE|^\s*RESTORE|DEDUPLICATE|^\s*(?:CREATE|ALTER)\s*(?:ROW\s*)?POLICY|RESET SETTING enable_block_number_column)\b";
     Inner(format!(
-        "SELECT place, head, verb FROM (SELECT DISTINCT toValidUTF8(current_database) AS place, toValidUTF8(substring({HEAD}, 1, 1024)) AS head, \
-         replaceRegexpOne(upper(arrayJoin(extractAll({HEAD}, {}))), {}, {}) AS verb FROM system.query_log WHERE {} \
+        "SELECT place, head, verb, ids FROM (SELECT DISTINCT toValidUTF8(current_database) AS place, toValidUTF8(substring({HEAD}, 1, 1024)) AS head, \
+         replaceRegexpOne(upper(arrayJoin(extractAll({HEAD}, {}))), {}, {}) AS verb, extractAll(query, {}) AS ids FROM system.query_log WHERE {} \
          AND (query_kind = 'KillQuery' OR (query_kind IN ('Alter', 'Drop', 'Restore', 'Optimize', 'Create') AND {})))",
         literal(VERBS),
         literal(r"\s*(PART|TABLE|MUTATION)|.*(POLICY)"),
         literal(r" \1\2"),
+        literal(r"'([0-9a-z-]+)_[0-9]+_[0-9]+_[0-9_]+'"),
         since(since_ms),
         mentions(target),
     ))

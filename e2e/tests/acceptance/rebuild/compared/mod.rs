@@ -4,6 +4,7 @@ mod builds;
 mod harmless;
 mod hidden;
 mod large;
+mod left_out;
 mod live;
 mod public;
 mod report;
@@ -51,5 +52,8 @@ pub const CASES: &[Case] = &[
     case("rebuild_compared_without_a_log_audits_a_dropped_part", ONE_SERVER, |s| {
         Box::pin(unlogged::hidden_part(s, Part::Dropped))
     }),
+    case("rebuild_compared_without_a_log_or_a_grant", ONE_SERVER, |s| Box::pin(unlogged::unreadable(s))),
+    case("rebuild_uncompared_rows_have_checksums", ONE_SERVER, |s| Box::pin(left_out::expiring_rows(s))),
+    case("rebuild_uncompared_column_follows_the_log", ONE_SERVER, |s| Box::pin(left_out::dropped_part(s))),
     case("rebuild_compared_without_a_log_says_so", ONE_SERVER, |s| Box::pin(unlogged::merge(s))),
 ];

@@ -2,6 +2,7 @@
 
 use super::builds::{Build, in_both_builds};
 use super::live::{Live, MERGE, PLAIN, REORDERED, REPLACING, restart_with};
+use crate::rebuild::bed::USER;
 use crate::rebuild::trial::{Table, Trial, stops_with};
 use crate::stage::{Stage, expect};
 use publication_e2e::proxy::{Installed, StatementKind};
@@ -75,6 +76,26 @@ async fn fails_the_audit(trial: &Trial<'_>, part: Part) -> Result<()> {
     let old = status["retainedTable"].as_str().unwrap();
     trial.has_rows(&format!("SELECT count(), countIf(user_id = 99) FROM {{db}}.{old}"), wanted).await?;
     trial.remove().await
+}
+
+/// After a DELETE, only the rows themselves could tell a merge from a dropped part.
+// proves: Y-8
+pub async fn unreadable(s: &mut Stage) -> Result<()> {
+    turn_the_log_off(s).await?;
+    s.allow_rebuilds(|_| {}).await?;
+    Build::Shipped.launch(s).await?;
+    let trial = Trial::new(s, "unreadable");
+    trial.create(PLAIN, Table { keys: REORDERED, ..PLAIN }).await?;
+    trial.insert_three_parts(100).await?;
+    trial.sql("DELETE FROM {table} WHERE id = 150").await?;
+    let middle = trial.sql("SELECT _part FROM {table} WHERE id = 100").await?;
+    trial.start(json!({"accept": ["LostInserts"]})).await?;
+    let exchange = trial.switch_until(StatementKind::Exchange, "").await?;
+    trial.sql(&format!("ALTER TABLE {{table}} DROP PART '{}'", middle.trim())).await?;
+    trial.sql(MERGE).await?;
+    trial.sql(&format!("REVOKE SELECT ON {{db}}.* FROM {USER}")).await?;
+    exchange.release();
+    fails_the_audit(&trial, Part::Dropped).await
 }
 
 /// Only the log could tell this merge from one that hides a dropped part.

@@ -151,9 +151,12 @@ async fn prove(
 }
 
 /// The first chunk is always checked, and so is each one after a setback. So a value that cannot be copied fails the rebuild early.
+/// With a TTL every chunk is, because the comparison leaves out the rows that expire soon.
 fn is_checked(round: &Round<'_, '_, impl RebuildPort>) -> bool {
     let record = &round.run.record;
-    !round.method.is_plain() || record.corrections > 0 || record.groups.iter().all(|it| it.copied.is_empty())
+    !round.method.keeps_row_counts()
+        || record.corrections > 0
+        || record.groups.iter().all(|it| it.copied.is_empty())
 }
 
 fn of_source(round: &Round<'_, '_, impl RebuildPort>, chunk: Chunk) -> Option<Question> {
