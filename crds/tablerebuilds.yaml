@@ -49,7 +49,7 @@ spec:
                   description: |-
                     `LostInserts`: writers that get no error lose the rows of the pause. `RepeatedInserts`: a writer's retry may double rows.
                     `Deduplication`: the new table merges or hides rows that the old one keeps apart. `ChangedColumns`: inserts of the last hour, or a view,
-                    would not fit the new columns. `LostHistory`: a backfill drops keys or lowers totals. `MixedReads`: while the shards of a rebalance
+                    would not fit the new columns. `LostHistory`: a backfill drops keys or lowers totals, or `definition` has a new or shorter TTL. `MixedReads`: while the shards of a rebalance
                     switch, a query can count moved rows twice or not at all.
                   enum:
                   - LostInserts
@@ -61,6 +61,19 @@ spec:
                   type: string
                 maxItems: 6
                 type: array
+              approval:
+                description: |-
+                  When a publication waits for a PublicationApproval: `None` (the default), `Required`, or `OnWarning` if a check warns. The
+                  strictest setting of the publication and its access entries applies.
+                enum:
+                - None
+                - Required
+                - OnWarning
+                type: string
+                x-kubernetes-validations:
+                - message: 'approval is immutable: create a new TableRebuild'
+                  reason: FieldValueForbidden
+                  rule: self == oldSelf
               backfill:
                 description: Fills the candidate from the materialized views that write to the target, instead of from the target's rows.
                 properties:
@@ -74,7 +87,7 @@ spec:
                     type: array
                 type: object
               candidate:
-                description: An empty table with the new definition, named `<target>__pub_<suffix>`. Columns are matched by name.
+                description: 'Instead of `definition`: an empty table that you have created on every replica, named `<target>__pub_<suffix>`. Columns are matched by name.'
                 maxLength: 200
                 minLength: 1
                 type: string
@@ -195,6 +208,36 @@ spec:
                 maxLength: 200
                 minLength: 1
                 type: string
+              definition:
+                description: The new table, which the `rebuildUser` creates. What is left out stays as the target has it. A backfill or a rebalance needs none.
+                properties:
+                  engine:
+                    description: The engine, such as `ReplacingMergeTree(version)`. It is replicated if the target is, or if its name says so.
+                    maxLength: 4096
+                    minLength: 1
+                    type: string
+                  orderBy:
+                    description: The sorting key, such as `(user_id, at)`.
+                    maxLength: 4096
+                    minLength: 1
+                    type: string
+                  partitionBy:
+                    description: The partition key, such as `toYYYYMM(at)`. `tuple()` stands for none.
+                    maxLength: 4096
+                    minLength: 1
+                    type: string
+                  sql:
+                    description: 'Instead of these three: one whole `CREATE TABLE`. Its table name and `ON CLUSTER` are ignored.'
+                    maxLength: 65536
+                    minLength: 1
+                    type: string
+                type: object
+                x-kubernetes-validations:
+                - message: 'definition is immutable: create a new TableRebuild'
+                  reason: FieldValueForbidden
+                  rule: self == oldSelf
+                - message: 'definition: sql describes the whole table: leave out orderBy, partitionBy and engine'
+                  rule: '!has(self.sql) || !(has(self.orderBy) || has(self.partitionBy) || has(self.engine))'
               dropColumns:
                 description: The columns of the target that the candidate lacks.
                 items:
@@ -269,17 +312,19 @@ spec:
                 minLength: 1
                 type: string
             required:
-            - candidate
             - clusterRef
             - database
             - target
             type: object
             x-kubernetes-validations:
             - message: 'spec: only suspend, cutover, maxPauseSeconds, maxBytesPerSecond, maxChunkRows, accept and backfill.keepPartitions can change: create a new TableRebuild for the rest'
-              rule: self.clusterRef == oldSelf.clusterRef && self.database == oldSelf.database && self.target == oldSelf.target && self.candidate == oldSelf.candidate && [has(self.dropColumns), has(self.columns), has(self.checks), has(self.retain), has(self.backfill), has(self.rebalance)] == [has(oldSelf.dropColumns), has(oldSelf.columns), has(oldSelf.checks), has(oldSelf.retain), has(oldSelf.backfill), has(oldSelf.rebalance)]
+              rule: self.clusterRef == oldSelf.clusterRef && self.database == oldSelf.database && self.target == oldSelf.target && (!has(self.candidate) || !has(oldSelf.candidate) || self.candidate == oldSelf.candidate) && [has(self.candidate), has(self.definition), has(self.approval), has(self.dropColumns), has(self.columns), has(self.checks), has(self.retain), has(self.backfill), has(self.rebalance)] == [has(oldSelf.candidate), has(oldSelf.definition), has(oldSelf.approval), has(oldSelf.dropColumns), has(oldSelf.columns), has(oldSelf.checks), has(oldSelf.retain), has(oldSelf.backfill), has(oldSelf.rebalance)]
+            - fieldPath: .definition
+              message: 'definition: a rebuild needs exactly one new table (Y-16): give either definition, or a candidate that you have created'
+              rule: 'has(self.candidate) ? !has(self.definition) : has(self.definition) || has(self.backfill) || has(self.rebalance)'
             - fieldPath: .candidate
               message: 'candidate: must begin with the target''s name followed by ''__pub_'' (A-8): create the empty table as TARGET__pub_SUFFIX'
-              rule: self.candidate.startsWith(self.target + '__pub_')
+              rule: '!has(self.candidate) || self.candidate.startsWith(self.target + ''__pub_'')'
             - fieldPath: .retain
               message: 'retain: a rebuild keeps the table that it replaces (Y-8): give at least 1 second, or omit retain'
               rule: '!has(self.retain) || self.retain.seconds > 0'
@@ -297,6 +342,17 @@ spec:
                 description: Bytes that are not copied yet.
                 format: int64
                 type: integer
+              candidate:
+                description: The name of the new table until the switch, if the spec names no candidate.
+                maxLength: 256
+                type: string
+              changes:
+                description: How that table differs from the target, and the ALTER that would make the same change, if there is one.
+                items:
+                  maxLength: 1024
+                  type: string
+                maxItems: 64
+                type: array
               comparison:
                 description: The schema has the description of the type.
                 properties:

@@ -1,5 +1,5 @@
-# Copies shop.events into an empty table with another definition while it takes inserts, and then switches to it.
-# The access entry needs a rebuildUser (docs/guides/rebuild.md). To follow it:
+# Copies shop.events into a table with another sorting key while it takes inserts, and then switches to it.
+# The access entry needs a rebuildUser that may create tables (docs/guides/rebuild.md). To follow it:
 #   kubectl publication rebuild shop.events -n shop
 apiVersion: clickhouse.dpone.dev/v1alpha1
 kind: TableRebuild
@@ -8,7 +8,8 @@ spec:
   clusterRef: {name: analytics, namespace: platform}
   database: shop
   target: events
-  candidate: events__pub_by_user   # create it first, on every replica
+  definition:
+    orderBy: (user_id, at)
   maxBytesPerSecond: 100Mi
   maxPauseSeconds: 10
   retain: {seconds: 604800}

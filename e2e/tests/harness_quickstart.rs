@@ -15,8 +15,6 @@ use tokio::process::Command;
 
 const NOT_RUN: &str = "<!-- not run: ";
 const ALARMS: [&str; 4] = ["warn", "is unfinished", "restart", "did not check"];
-/// Of the operator's user.
-const PASSWORD: &str = "PASSWORD";
 
 /// Language and text of each block that a reader runs here, in order.
 fn blocks(page: &str) -> Vec<(String, String)> {
@@ -69,13 +67,12 @@ impl Reader {
     }
 
     async fn shell(&mut self, text: &str) {
-        if text.starts_with("clickhouse-client") {
-            let file = text.rsplit(' ').next().unwrap();
-            return self.sql(&std::fs::read_to_string(self.work.join(file)).unwrap()).await;
-        }
         // TLS ends at the proxies, whose ports no server knows.
         let (first, second) = (self.proxies[0].url(), self.proxies[1].url());
-        let text = text.replace("--endpoint", &format!("--member {second} --endpoint"));
+        let text = text.replace("--url", &format!("--member {second} --url"));
+        // Nobody is here to answer a question.
+        let text =
+            text.replace(" --apply", " --apply --yes").replace("operator rebuild", "operator rebuild --yes");
         let text = text.replace("https://ch-0.ch:8443", &first);
         let script = format!("exec 2>&1\n{}{text}", self.exports);
         self.exports
@@ -92,11 +89,7 @@ impl Reader {
             .env("PATH", path);
         command.env("KUBECONFIG", self.control_plane.kubeconfig()).env("HOME", self.work.path());
         let (user, password) = self.cluster.member(0).unwrap().login();
-        command.envs([
-            ("CLICKHOUSE_USER", user),
-            ("CLICKHOUSE_PASSWORD", password),
-            ("PUBLISHER_PASSWORD", PASSWORD),
-        ]);
+        command.envs([("CLICKHOUSE_USER", user), ("CLICKHOUSE_PASSWORD", password)]);
         let output = command.kill_on_drop(true).output().await.unwrap();
         let said = String::from_utf8_lossy(&output.stdout).to_lowercase();
         println!("{said}");
@@ -117,13 +110,6 @@ impl Reader {
         let launch = OperatorLaunch::new("operator", kubeconfig).env("POD_NAMESPACE", installed.namespace);
         self.operator = Some(launch.start(self.work.path()).await.unwrap());
     }
-
-    /// On one server, as the page says.
-    async fn sql(&self, text: &str) {
-        for statement in text.split(';').map(str::trim).filter(|statement| !statement.is_empty()) {
-            self.cluster.sql(0, statement).await.unwrap();
-        }
-    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -141,25 +127,29 @@ async fn follow_the_page(lane: Lane) {
     let mut reader = Reader::new(lane).await;
     for (language, text) in blocks(&page) {
         println!("{text}\n");
-        match language.as_str() {
-            "sh" => reader.shell(&text).await,
-            _ => reader.sql(&text).await,
-        }
+        assert_eq!(language, "sh");
+        reader.shell(&text).await;
     }
     assert_eq!(reader.cluster.counts("shop", "orders").await.unwrap(), [1200, 1200]);
     let tables = reader.cluster.sql(0, "SHOW TABLES FROM shop").await.unwrap();
     let tables: Vec<&str> = tables.lines().collect();
-    assert_eq!((tables.len(), tables[0]), (2, "orders"), "the new table and the retained one");
-    let retained = tables[1];
-    assert_eq!(reader.cluster.counts("shop", retained).await.unwrap(), [1000, 1000]);
+    assert_eq!((tables.len(), tables[0]), (3, "orders"), "the new table and the retained ones");
+    let mut retained = Vec::new();
+    for table in &tables[1..] {
+        retained.push(reader.cluster.counts("shop", table).await.unwrap());
+    }
+    retained.sort();
+    assert_eq!(retained, [[1000, 1000], [1200, 1200]]);
+    let key = "SELECT sorting_key FROM system.tables WHERE database = 'shop' AND name = 'orders'";
+    assert_eq!(reader.cluster.sql(1, key).await.unwrap().trim(), "day, id");
     let entries = reader.zookeeper.keeper().ddl_entries().await.unwrap();
-    assert_eq!(count_kind(&entries, "EXCHANGE", None), 1);
+    assert_eq!(count_kind(&entries, "EXCHANGE", None), 2);
 
     let nightly =
         reader.control_plane.kubectl(["get", "cronjobs", "-n", "shop", "-o", "jsonpath={..schedule}"]).await;
     assert_eq!(nightly.unwrap(), "0 4 * * *");
 
-    // The script has the grants for partitions.
+    // `init` has given the grants for partitions.
     let day = "publication-operator publish -n shop --cluster platform/analytics --database shop --target orders \
                --query \"SELECT 5000 AS id, toDate('2026-12-01') AS day, 1 AS amount\" --partitions-from-data --retain 1d";
     reader.shell(day).await;
@@ -168,7 +158,9 @@ async fn follow_the_page(lane: Lane) {
     reader.shell("publication-operator rollback orders -n shop").await;
 
     let server = reader.cluster.member(1).unwrap().http();
-    let refused = query(1, server, ("publisher", PASSWORD), "TRUNCATE TABLE shop.orders", &[]).await;
+    let read = "get secret ch-publisher -n platform -o go-template={{.data.password|base64decode}}";
+    let password = reader.control_plane.kubectl(read.split(' ')).await.unwrap();
+    let refused = query(1, server, ("publisher", &password), "TRUNCATE TABLE shop.orders", &[]).await;
     assert!(
         matches!(refused, Err(Error::Sql { code: Some(497), .. })),
         "the grants are enforced: {refused:?}"

@@ -17,7 +17,9 @@ pub use crate::driver::verdict::excuse::pass_excuse;
 pub use crate::driver::verdict::follow::{follow_cluster, follow_record, follow_target};
 pub use crate::placement::new_server::{Remedy, candidate_copies, lacking};
 pub use crate::sql::data_type;
-pub use crate::sql::lexer::{from_first_bracket, has_name, outer_parts, split_arguments};
+pub use crate::sql::engine::{Engine, LOOSE_DIMENSIONS};
+pub use crate::sql::lexer::{bracketed, from_first_bracket, has_name, outer_parts, split_arguments};
+pub use crate::sql::shape::Shape;
 pub use crate::strategy::planned::{Planned, Situation, statements};
 pub use crate::types::cause::FindingCause;
 pub use crate::types::server_error;
@@ -26,8 +28,8 @@ pub use crate::verdict::follow::{Followed, MEMBERSHIP_KEY, is_behind};
 /// Y: rebuilding a live table.
 pub mod rebuild {
     pub use crate::driver::rebuild::port::{
-        Background, Change, Comparison, Deletion, Description, Effort, Keys, Logged, Merging, Order,
-        QUERY_PREFIX, Question, Reading, RebuildPort, Reply, Statement, Tally, Writes,
+        Background, Change, Comparison, Deletion, Description, Effort, Keys, Logged, Merging, NewTable,
+        Order, QUERY_PREFIX, Question, Reading, RebuildPort, Reply, Statement, Tally, Writes,
     };
     pub use crate::driver::rebuild::{Memory, Readiness, Report, Request, View, Wish, pass, plan, turn_key};
     pub use crate::observation::parts::{Ends, Part, Parts};
@@ -42,6 +44,8 @@ pub mod rebuild {
     pub use crate::rebuild::mapping::{Inserted, Mapping, Source};
     pub use crate::rebuild::method::{Method, Unit};
     pub use crate::rebuild::rebalance::Sharding;
+    pub use crate::rebuild::redesign::difference::{alter_instead, difference};
+    pub use crate::rebuild::redesign::{Field, Redesign, Refusal};
     pub use crate::rebuild::side::{Column, Expiry, Family, Side, Structure};
     pub use crate::rebuild::storage::{Storage, Volume};
     pub use crate::rebuild::writers::{Profile, Writer};

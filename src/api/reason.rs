@@ -67,6 +67,9 @@ impl Word {
 pub struct Reason(&'static str);
 
 impl Reason {
+    /// A TableRebuild has succeeded without a copy, because the target had its definition already.
+    pub(crate) const UNCHANGED: Self = Self("Unchanged");
+
     /// As written in a status.
     pub fn as_str(self) -> &'static str {
         self.0
@@ -79,7 +82,7 @@ impl Reason {
 
     /// Everything that may stand there or in `status.cause`, the error codes' own reasons apart.
     pub fn words() -> BTreeSet<&'static str> {
-        let words = Word::ALL.iter().map(|word| word.as_str());
+        let words = Word::ALL.iter().map(|word| word.as_str()).chain([Self::UNCHANGED.0]);
         let classes = Classification::EACH.iter().map(|class| class.as_str());
         let causes =
             Cause::ALL.iter().map(|cause| cause.as_str()).chain(FindingCause::IN_STATUS.map(Into::into));

@@ -8,8 +8,9 @@
 use super::inspect::report::{self, Report};
 use super::inspect::{At, Cluster, Failure, Found, find, screen};
 use super::output::{Format, could_not_tell, for_people, put, screen as lines, tell};
+use super::target::TableArgs;
+use super::{block_on, usage_error};
 use crate::api::{Decision, ExtendedVerdict, LocalClusterRef, PublicationVerdictSpec};
-use crate::cli::block_on;
 use crate::cli::confirm;
 use clap::{Args as ClapArgs, ValueEnum};
 use kube::api::PostParams;
@@ -25,16 +26,13 @@ use std::process::ExitCode;
 
 /// Arguments.
 #[derive(Debug, ClapArgs)]
+#[command(mut_args = At::optional)]
 pub struct Args {
     #[command(flatten)]
     at: At,
-    /// Database of the target table. Required for every decision except Rebound.
-    #[arg(long, requires = "target")]
-    database: Option<String>,
-    /// Name of the target table.
-    #[arg(long, requires = "database")]
-    target: Option<String>,
-    /// The decision. See docs/operations/recovery.md for what each one requires.
+    #[command(flatten)]
+    table: TableArgs,
+    /// The decision. All but Rebound need a table. See docs/operations/recovery.md for what each one requires.
     #[arg(long, value_enum)]
     decision: Word,
     /// The fenced table name to clear (NameCleared only).
@@ -153,7 +151,11 @@ pub fn consent(form: Format, yes: bool, seen: Option<&str>, now: &str) -> Consen
 
 /// Runs the command.
 pub(super) fn main(args: &Args) -> ExitCode {
-    match block_on(adjudicate(args)) {
+    let names = match args.table.is_given().then(|| args.table.names()).transpose() {
+        Ok(names) => names,
+        Err(why) => return usage_error(&why),
+    };
+    match block_on(adjudicate(args, names.as_ref())) {
         Ok(None) => ExitCode::SUCCESS,
         Ok(Some(why)) => {
             eprintln!("not confirmed: no verdict was created{why}");
@@ -164,9 +166,10 @@ pub(super) fn main(args: &Args) -> ExitCode {
 }
 
 /// None = a verdict was created; otherwise why there is none.
-async fn adjudicate(args: &Args) -> Result<Option<String>, Failure> {
-    let cluster = Cluster::open(&args.at).await?;
-    let (basis, mut answer) = look(args, &cluster).await?;
+async fn adjudicate(args: &Args, names: Option<&(String, String)>) -> Result<Option<String>, Failure> {
+    let at = args.at.completed(names.map(|(database, _)| database.as_str())).await?;
+    let cluster = Cluster::open(&at).await?;
+    let (basis, mut answer) = look(args, &cluster, names).await?;
     let table = args.output == Format::Table;
     if table {
         put(&for_people(&lines(&shown(&answer))))?;
@@ -207,17 +210,21 @@ pub fn shown(answer: &Answer) -> String {
     slot.or(binding).unwrap_or_default()
 }
 
-async fn look(args: &Args, cluster: &Cluster) -> Result<(Basis, Answer), Failure> {
+async fn look(
+    args: &Args,
+    cluster: &Cluster,
+    names: Option<&(String, String)>,
+) -> Result<(Basis, Answer), Failure> {
     let answer = |basis: Basis, slot: Option<Report>, binding| {
         let namespace = cluster.namespace();
-        let spec = spec(args, &basis)?;
+        let spec = spec(args, cluster, &basis)?;
         let phase = slot.as_ref().and_then(|report| Some(report.slot.as_ref()?.phase.as_str()));
         let consequence = consequence(spec.decision, phase);
         Ok((basis, Answer { slot, binding, consequence, namespace, verdict: None, spec }))
     };
-    let (Some(database), Some(target)) = (&args.database, &args.target) else {
+    let Some((database, target)) = names else {
         if args.decision != Word::Rebound {
-            return Err("--database and --target are required for every decision except Rebound".into());
+            return Err("DATABASE.TABLE is required for every decision except Rebound".into());
         }
         let seen = cluster.binding().await?;
         let inventory = agreed(&seen.inventory)?;
@@ -246,13 +253,13 @@ fn agreed(inventory: &Result<Inventory, Finding>) -> Result<&Inventory, Failure>
     inventory.as_ref().map_err(|finding| format!("{}: {}", finding.code.as_str(), finding.message).into())
 }
 
-fn spec(args: &Args, basis: &Basis) -> Result<PublicationVerdictSpec, Failure> {
+fn spec(args: &Args, cluster: &Cluster, basis: &Basis) -> Result<PublicationVerdictSpec, Failure> {
     if args.decision != Word::NameCleared && args.name.is_some() {
         return Err("--name can only be used with --decision NameCleared".into());
     }
     let part = |at: fn(&(String, String, String)) -> &String| basis.slot.as_ref().map(|s| at(s).clone());
     Ok(PublicationVerdictSpec {
-        cluster_ref: LocalClusterRef { name: args.at.name().to_owned() },
+        cluster_ref: LocalClusterRef { name: cluster.object.name_any() },
         database: part(|s| &s.0),
         target: part(|s| &s.1),
         operation_id: part(|s| &s.2),

@@ -5,8 +5,10 @@ use super::access::Access;
 use super::audit::AuditView;
 use super::named::{self, Named};
 use super::output::{Format, could_not_tell, for_people, put, screen, tell};
+use super::printed::shell_word;
 use super::status::set::SetView;
 use super::status::watch::{Followed, Shown};
+use super::target::has_ended;
 use super::{Failure, block_on};
 use crate::api::{ClusterPublication, PublicationApproval, PublicationApprovalSpec, PublicationRef};
 use crate::cli::confirm;
@@ -25,7 +27,7 @@ const DIGEST_CHARS: usize = 12;
 /// Arguments.
 #[derive(Debug, ClapArgs)]
 pub(super) struct Args {
-    /// Name of the ClusterPublication or PublicationSet. Write set/NAME if both have this name.
+    /// DATABASE.TABLE, or the name of a ClusterPublication, PublicationSet or TableRebuild. Write set/NAME or rebuild/NAME if several have it.
     name: String,
     /// Namespace of the object. Defaults to the namespace of the kubeconfig context.
     #[arg(short, long)]
@@ -75,14 +77,19 @@ pub(super) fn main(args: &Args) -> ExitCode {
 /// The inner error says why there is no approval.
 async fn approve(args: &Args) -> Result<Result<(), String>, Failure> {
     let (client, namespace) = args.access.connect(args.namespace.as_ref()).await?;
-    let publication = format!("{namespace}/{}", args.name);
-    let found = named::find(&client, &namespace, &args.name).await?.ok_or_else(|| {
-        format!("there is no ClusterPublication {publication}, and no such PublicationSet. Use -n to choose the namespace")
-    })?;
+    let (found, is_named) = match named::find(&client, &namespace, &args.name).await? {
+        Some(found) => (found, true),
+        None => match waiting(&client, &namespace, &args.name).await? {
+            Ok(found) => (found, false),
+            Err(why) => return Ok(Err(why)),
+        },
+    };
     let (object, set) = match found {
         Named::Publication(object) => (*object, None),
         Named::Set(set) => (set.as_whole().into_released(), Some(set.shown())),
     };
+    let publication =
+        format!("{namespace}/{}", if is_named { args.name.clone() } else { named::shown(&object) });
     let audit = AuditView::of(object.status.as_ref());
     let table = args.output == Format::Table;
     if table {
@@ -91,7 +98,10 @@ async fn approve(args: &Args) -> Result<Result<(), String>, Failure> {
             [&spec.candidate, &spec.target].map(|name| format!("{}.{name}", spec.database));
         let title = format!("{publication}: {}\n", super::named::effect(&candidate, &target));
         let review = set.as_ref().map_or_else(|| title + &audit.screen(), |set| set.title() + &set.review());
-        put(&for_people(&screen(&review)))?;
+        let rebuilds = named::rebuilds(&client, Some(&namespace)).await?;
+        let own = rebuilds.iter().find(|it| named::publication_name(it) == named::shown(&object));
+        let heading = own.map(|it| super::rebuild::heading(it) + "\n").unwrap_or_default();
+        put(&for_people(&screen(&(heading + &review))))?;
     }
     let outcome = match consented(args, &object, &audit).await {
         Ok(digest) => create(&client, &object, digest, args.reason.clone()).await?,
@@ -105,10 +115,39 @@ async fn approve(args: &Args) -> Result<Result<(), String>, Failure> {
         put(&for_people(&format!(
             "\nApproved with publicationapproval/{name}. The operator publishes the table if it has not changed:\n  \
              publication-operator status {} -n {namespace} --watch\n",
-            args.name
+            shell_word(&args.name)
         )))?;
     }
     Ok(outcome.map(drop))
+}
+
+/// Finds the publication of a rebuild, or the only open one of a table. The inner error says why there is none.
+async fn waiting(client: &Client, namespace: &str, name: &str) -> Result<Result<Named, String>, Failure> {
+    let mut rebuild = named::rebuild(client, namespace, name).await?;
+    if rebuild.is_none() {
+        // A name without its database could be that of a deleted publication, and must not approve another.
+        let mut own = named::of_table(client, namespace, |table| table.name() == name).await?;
+        if own.publications.is_empty() && own.rebuild.is_none() {
+            return Err(format!(
+                "there is no ClusterPublication {namespace}/{name}, and no such PublicationSet, TableRebuild or DATABASE.TABLE. Use -n to choose the namespace"
+            )
+            .into());
+        }
+        own.publications.retain(|it| it.status.iter().all(|status| status.outcome.is_none()));
+        if own.publications.len() > 1 {
+            let each = Vec::from_iter(own.publications.iter().map(|it| named::shown(it))).join(" or ");
+            return Ok(Err(format!("{name} has several open publications. Pass {each}")));
+        }
+        if let Some(found) = named::newest(client, &own.publications).await? {
+            return Ok(Ok(found));
+        }
+        rebuild = own.rebuild;
+    }
+    let Some(rebuild) = rebuild.filter(|it| !has_ended(it)) else {
+        return Ok(Err(format!("{name} is not waiting for an approval")));
+    };
+    let found = named::publication_of(client, &rebuild).await?;
+    Ok(found.ok_or_else(|| "the rebuild can be approved only when its copy has caught up".to_owned()))
 }
 
 /// The digest that the person approves.

@@ -23,6 +23,7 @@ const WIDTH: usize = 110;
 
 /// Arguments.
 #[derive(Debug, ClapArgs)]
+#[command(mut_args = At::optional)]
 pub struct Args {
     #[command(flatten)]
     at: At,
@@ -41,6 +42,9 @@ pub struct Args {
     /// Also print the grants that a rebalance needs.
     #[arg(long)]
     rebalance: bool,
+    /// Also let each rebuildUser create the new table, which a rebuild without a candidate needs.
+    #[arg(long)]
+    rebuild_creates: bool,
     /// Also give the authors' role of each sqlRequests entry the grants that dbt needs.
     #[arg(long)]
     dbt: bool,
@@ -155,17 +159,18 @@ pub(super) fn main(args: &Args) -> ExitCode {
 }
 
 async fn gather(args: &Args) -> Result<Report, Failure> {
-    let (client, namespace) = args.at.access.connect(args.at.home().as_ref()).await?;
+    let at = args.at.completed(None).await?;
+    let (client, namespace) = at.access.connect(at.home().as_ref()).await?;
     let api: Api<ExtendedCluster> = Api::namespaced(client.clone(), &namespace);
-    let object = api.get_opt(args.at.name()).await?;
-    let object = object.ok_or_else(|| no_cluster(&namespace, args.at.name()).message)?;
+    let object = api.get_opt(at.name()).await?;
+    let object = object.ok_or_else(|| no_cluster(&namespace, at.name()).message)?;
     let user = match &args.user {
         Some(user) => user.clone(),
         None => user_as_caller(&client, &object)
             .await
             .map_err(|finding| format!("{} (or pass the user name with --user)", finding.message))?,
     };
-    let mut report = report(format!("{namespace}/{}", args.at.name()), &object, user);
+    let mut report = report(format!("{namespace}/{}", at.name()), &object, user);
     if args.partitions {
         report.statements.extend(for_partitions(&object, &report.user));
     }
@@ -173,8 +178,9 @@ async fn gather(args: &Args) -> Result<Report, Failure> {
         report.statements.extend(for_following(&report.user));
     }
     report.statements.extend(for_other_users(&client, &object, &report.user).await);
-    if args.backfill || args.rebalance {
-        report.statements.extend(for_backfill_and_rebalance(&client, &object, args).await?);
+    let extras = Extras { backfill: args.backfill, rebalance: args.rebalance, creates: args.rebuild_creates };
+    if extras.backfill || extras.rebalance || extras.creates {
+        report.statements.extend(for_each_rebuild_user(&client, &object, extras).await?);
     }
     if args.placement {
         report.statements.extend(for_placement(&object, &report.user));
@@ -249,15 +255,52 @@ fn engines(names: &[&str], user: &str, rule: Rule, why: &'static str) -> Vec<Sta
     names.iter().map(grant).collect()
 }
 
+fn reason(right: &'static str, rule: Rule, why: &'static str) -> Reason {
+    Reason { right, rule: rule.id(), why }
+}
+
 /// R-3, Y-1: what each `checkUser` and `rebuildUser` needs in the databases of its access entry, and what the operator needs there
 /// for a rebuild. A user whose Secret cannot be read is shown as `<user>`.
 async fn for_other_users(client: &Client, object: &ExtendedCluster, operator: &str) -> Vec<Statement> {
-    let reason = |right, rule: Rule, why| Reason { right, rule: rule.id(), why };
     let checks = [reason(
         "SELECT",
         Rule::R3,
         "the checkUser runs the authors' SQL checks; grant it nothing that they may not read",
     )];
+    let mut all = Vec::new();
+    for (entry, added) in object.spec.access.iter().zip(&object.additions().access) {
+        let databases: Vec<_> = entry.databases.iter().filter_map(scope).collect();
+        if let Some(login) = &added.check_user {
+            let user = check_user_as_caller(client, object, &login.secret_ref.name).await.ok();
+            all.extend(on_each(object, &databases, user.as_deref(), &checks));
+        }
+        if let Some(login) = &added.rebuild_user {
+            let user = check_user_as_caller(client, object, &login.secret_ref.name).await.ok();
+            all.extend(for_copy_and_pause(object, &databases, user.as_deref(), operator));
+        }
+    }
+    if object.additions().access.iter().any(|added| added.rebuild_user.is_some()) {
+        all.push(for_query_log(operator));
+    }
+    all
+}
+
+/// Everything that rebuilds, backfills and rebalances need in all databases of the object.
+pub(super) fn for_rebuilds(object: &PublicationCluster, user: &str, operator: &str) -> Vec<Statement> {
+    let databases = scopes(object);
+    let mut all = for_copy_and_pause(object, &databases, Some(user), operator);
+    all.push(for_query_log(operator));
+    let extras = Extras { backfill: true, rebalance: true, creates: true };
+    all.extend(for_extras(object, &databases, Some(user), extras));
+    all
+}
+
+fn for_copy_and_pause(
+    object: &PublicationCluster,
+    databases: &[DatabaseScope],
+    user: Option<&str>,
+    operator: &str,
+) -> Vec<Statement> {
     let copies = [
         reason(
             "SELECT",
@@ -271,72 +314,86 @@ async fn for_other_users(client: &Client, object: &ExtendedCluster, operator: &s
         reason("ALTER SETTINGS", Rule::Y4, "a rebuild pauses inserts with a table setting"),
         reason("SYSTEM SYNC REPLICA", Rule::Y2, "it waits until a replica has every block of a range"),
     ];
-    let mut all = Vec::new();
-    for (entry, added) in object.spec.access.iter().zip(&object.additions().access) {
-        let databases: Vec<_> = entry.databases.iter().filter_map(scope).collect();
-        for (login, rights) in [(&added.check_user, &checks[..]), (&added.rebuild_user, &copies[..])] {
-            let Some(login) = login else { continue };
-            let user = check_user_as_caller(client, object, &login.secret_ref.name).await.ok();
-            all.extend(on_each(object, &databases, user.as_deref(), rights));
-        }
-        if added.rebuild_user.is_some() {
-            all.extend(on_each(object, &databases, Some(operator), &pauses));
-        }
-    }
-    if object.additions().access.iter().any(|added| added.rebuild_user.is_some()) {
-        let why = "a rebuild finds the newest writers and dropped parts in the query log";
-        all.push(Statement {
-            sql: format!("GRANT SYSTEM FLUSH LOGS ON *.* TO {}", identifier(operator)),
-            rights: vec![reason("SYSTEM FLUSH LOGS", Rule::Y9, why)],
-            note: None,
-        });
-    }
-    all
+    [on_each(object, databases, user, &copies), on_each(object, databases, Some(operator), &pauses)].concat()
 }
 
-/// Y-12, Y-14: what each `rebuildUser` needs besides.
-async fn for_backfill_and_rebalance(
+fn for_query_log(operator: &str) -> Statement {
+    let why = "a rebuild finds the newest writers and dropped parts in the query log";
+    on_everything(Some(operator), vec![reason("SYSTEM FLUSH LOGS", Rule::Y9, why)])
+}
+
+/// What a `rebuildUser` may do besides copying rows.
+#[derive(Clone, Copy)]
+struct Extras {
+    backfill: bool,
+    rebalance: bool,
+    creates: bool,
+}
+
+async fn for_each_rebuild_user(
     client: &Client,
     object: &ExtendedCluster,
-    args: &Args,
+    extras: Extras,
 ) -> Result<Vec<Statement>, Failure> {
-    let reason = |right: &'static str, rule: Rule, why: &'static str| Reason { right, rule: rule.id(), why };
-    let lookups = reason("dictGet", Rule::Y12, "the rebuildUser runs the queries of the views");
-    let flushes = reason(
-        "SYSTEM FLUSH DISTRIBUTED",
-        Rule::Y14,
-        "the rebuildUser sends the inserts that were queued for the old shards",
-    );
-    let rights =
-        Vec::from_iter(args.backfill.then_some(lookups).into_iter().chain(args.rebalance.then_some(flushes)));
     let mut all = Vec::new();
     for (entry, added) in object.spec.access.iter().zip(&object.additions().access) {
         let Some(login) = &added.rebuild_user else { continue };
         let user = check_user_as_caller(client, object, &login.secret_ref.name).await.ok();
-        all.extend(on_each(
-            object,
-            &Vec::from_iter(entry.databases.iter().filter_map(scope)),
-            user.as_deref(),
-            &rights,
-        ));
-        all.extend(args.rebalance.then(|| Statement {
-            sql: format!(
-                "GRANT REMOTE, CREATE TEMPORARY TABLE ON *.* TO {}",
-                user.as_deref().map_or("<user>".to_owned(), identifier)
-            ),
-            rights: vec![
-                reason("REMOTE", Rule::Y14, "the rebuildUser sends rows to other shards with cluster()"),
-                reason("CREATE TEMPORARY TABLE", Rule::Y14, "an INSERT into a table function needs it"),
-            ],
-            note: None,
-        }));
+        let databases: Vec<_> = entry.databases.iter().filter_map(scope).collect();
+        all.extend(for_extras(object, &databases, user.as_deref(), extras));
     }
     if all.is_empty() {
-        return Err(
-            "--backfill, --rebalance: no entry of spec.access has a rebuildUser; add one first".into()
-        );
+        let options = if extras.creates { "--rebuild-creates" } else { "--backfill, --rebalance" };
+        return Err(format!("{options}: no entry of spec.access has a rebuildUser; add one first").into());
     }
     Ok(all)
+}
+
+fn for_extras(
+    object: &PublicationCluster,
+    databases: &[DatabaseScope],
+    user: Option<&str>,
+    extras: Extras,
+) -> Vec<Statement> {
+    let (mut in_databases, mut others) = (Vec::new(), Vec::new());
+    if extras.backfill {
+        in_databases.push(reason("dictGet", Rule::Y12, "the rebuildUser runs the queries of the views"));
+    }
+    if extras.rebalance {
+        let why = "the rebuildUser sends the inserts that were queued for the old shards";
+        in_databases.push(reason("SYSTEM FLUSH DISTRIBUTED", Rule::Y14, why));
+        let sends = vec![
+            reason("REMOTE", Rule::Y14, "the rebuildUser sends rows to other shards with cluster()"),
+            reason("CREATE TEMPORARY TABLE", Rule::Y14, "an INSERT into a table function needs it"),
+        ];
+        others.push(on_everything(user, sends));
+    }
+    if extras.creates {
+        in_databases.push(reason("CREATE TABLE", Rule::Y16, "the rebuildUser creates the candidate"));
+        others.extend(["", "Replicated"].map(|prefix| merge_tree_engines(prefix, user)));
+    }
+    [on_each(object, databases, user, &in_databases), others].concat()
+}
+
+/// One statement for the engines that a rebuild supports.
+fn merge_tree_engines(prefix: &str, user: Option<&str>) -> Statement {
+    let kinds = ["", "Replacing", "Summing", "Aggregating", "Collapsing", "VersionedCollapsing"];
+    let engines = kinds.map(|kind| format!("TABLE ENGINE ON {prefix}{kind}MergeTree")).join(", ");
+    let why = "the candidate has one of these engines; needed where table_engines_require_grant is on";
+    Statement {
+        sql: format!("GRANT {engines} TO {}", grantee(user)),
+        rights: vec![reason("TABLE ENGINE", Rule::Y16, why)],
+        note: None,
+    }
+}
+
+fn grantee(user: Option<&str>) -> String {
+    user.map_or("<user>".to_owned(), identifier)
+}
+
+fn on_everything(user: Option<&str>, rights: Vec<Reason>) -> Statement {
+    let granted = rights.iter().map(|reason| reason.right).collect::<Vec<_>>().join(", ");
+    Statement { sql: format!("GRANT {granted} ON *.* TO {}", grantee(user)), rights, note: None }
 }
 
 /// One statement with these rights for each database.

@@ -3,8 +3,18 @@
 use super::called::Called;
 use clap::Command;
 
-pub(super) const FOR_AUTHORS: &[&str] =
-    &["publish", "rebuild", "rollback", "tables", "history", "status", "plan", "prune"];
+pub(super) const FOR_AUTHORS: &[&str] = &[
+    "publish",
+    "rebuild",
+    "backfill",
+    "rebalance",
+    "rollback",
+    "tables",
+    "history",
+    "status",
+    "plan",
+    "prune",
+];
 const GROUPS: [(&str, &[&str]); 4] = [
     ("Commands for authors", FOR_AUTHORS),
     ("Commands for reviewers", &["approve", "receipt", "verify-receipt"]),
@@ -29,8 +39,14 @@ const PUBLISH: &[(&str, &str)] = &[
 const REBUILD: &[(&str, &str)] = &[
     ("Change the sorting key while clients insert", "--order-by 'user_id, at'"),
     ("Go back to the old definition, with the rows that arrived since", "--undo"),
-    ("Give the table of a new materialized view its history", "--backfill"),
-    ("Move rows to a new shard", "--rebalance --accept MixedReads"),
+];
+const BACKFILL: &[(&str, &str)] = &[
+    ("Give the table of a new materialized view its history, or follow the backfill that is running", ""),
+    ("Keep a month that the source no longer has", "--keep-partitions 202601"),
+];
+const REBALANCE: &[(&str, &str)] = &[
+    ("Move rows to a new shard, or follow the rebalance that is running", "--accept MixedReads"),
+    ("End the rebalance that is running", "--cancel"),
 ];
 
 pub(super) fn arranged(command: Command, called: Called) -> Command {
@@ -45,22 +61,23 @@ pub(super) fn arranged(command: Command, called: Called) -> Command {
         }
         groups.push('\n');
     }
-    let with_examples = |one: Command, start: &str, examples: &[(&str, &str)]| {
+    let with_examples = |one: Command, table: &str, examples: &[(&str, &str)]| {
         let mut text = format!("{}\n\n{header}Examples:{header:#}", about(&one));
         for (what, options) in examples {
-            text +=
-                &format!("\n  # {what}\n  {} {} {start} \\\n    {options}", called.name(), one.get_name());
+            let line = format!("{} {} {table} -n shop {options}", called.name(), one.get_name());
+            text += &format!("\n  # {what}\n  {}", line.trim_end());
         }
         one.long_about(text)
     };
-    let place = "-n shop --cluster platform/analytics --database shop";
     command
         .help_template(format!(
             "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{groups}{header}Options:{header:#}\n{{options}}"
         ))
         .mut_subcommands(|one| match one.get_name() {
-            "publish" => with_examples(one, &format!("{place} --target orders"), PUBLISH),
-            "rebuild" => with_examples(one, &format!("events {place}"), REBUILD),
+            "publish" => with_examples(one, "shop.orders", PUBLISH),
+            "rebuild" => with_examples(one, "shop.events", REBUILD),
+            "backfill" => with_examples(one, "shop.daily", BACKFILL),
+            "rebalance" => with_examples(one, "shop.events", REBALANCE),
             _ => one,
         })
 }
@@ -84,10 +101,10 @@ mod tests {
     #[test]
     fn every_example_is_a_valid_command_line() {
         let command = Called::Operator.command();
-        for name in ["publish", "rebuild"] {
+        for name in ["publish", "rebuild", "backfill", "rebalance"] {
             let text = command.find_subcommand(name).unwrap().get_long_about().unwrap().to_string();
             for example in text.split("\n  # ").skip(1) {
-                let line = example.split_once('\n').unwrap().1.replace('\\', "");
+                let line = example.split_once('\n').unwrap().1;
                 let words = line.split('\'').enumerate().flat_map(|(at, part)| {
                     if at % 2 == 1 { vec![part] } else { part.split_whitespace().collect() }
                 });

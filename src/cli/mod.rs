@@ -4,6 +4,7 @@ pub mod access;
 pub mod adjudicate;
 mod approve;
 pub mod called;
+mod clusters;
 pub mod colour;
 pub mod completion;
 mod confirm;
@@ -44,6 +45,7 @@ use crate::presentation::{audit, label};
 use access::Access;
 use called::Called;
 use clap::{Parser, Subcommand};
+use rebuild::tasks::Task;
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -80,7 +82,7 @@ enum Command {
     /// Publish a table, or the result of a query, and wait for the outcome.
     #[command(after_help = submit::EXIT_CODES)]
     Publish(Box<publish::Args>),
-    /// List each target with its rows, age and last outcome. Does not connect to ClickHouse.
+    /// List each target with its rows, age, last outcome and last rebuild. Does not connect to ClickHouse.
     #[command(after_help = "Exit code: 0 shown, 3 could not tell.")]
     Tables(tables::Args),
     /// List the tables that a target retains for a rollback.
@@ -89,16 +91,22 @@ enum Command {
     /// Restore the table that the last publication replaced, and wait for the outcome. Copies no data.
     #[command(after_help = submit::EXIT_CODES)]
     Rollback(Box<history::rollback::Args>),
-    /// Change the keys, engine or columns of a table that takes inserts, backfill it, or rebalance it.
+    /// Change the keys, engine or columns of a table that takes inserts.
     #[command(after_help = rebuild::EXIT_CODES)]
     Rebuild(Box<rebuild::Args>),
+    /// Fill a table anew from the materialized views that write to it, while clients insert.
+    #[command(after_help = Task::Backfill.exit_codes(), mut_args = |arg| Task::Backfill.option(arg))]
+    Backfill(Box<rebuild::Args>),
+    /// Move each row of a table to the shard that its Distributed table selects, while clients insert.
+    #[command(after_help = Task::Rebalance.exit_codes(), mut_args = |arg| Task::Rebalance.option(arg))]
+    Rebalance(Box<rebuild::Args>),
     /// Check whether a publication would be admitted, and show the statements that would run. Read-only.
     #[command(after_help = "Exit code: 0 admissible, 1 blocked, 2 waiting, 3 could not tell.")]
     Plan(plan::Args),
-    /// Show the status of a publication on each replica. Does not connect to ClickHouse.
+    /// Show the status of a table, a publication or a rebuild. Does not connect to ClickHouse.
     #[command(after_help = "Exit code: 0 shown, 3 could not tell; with --watch 0 Succeeded, 1 Failed.")]
     Status(status::Args),
-    /// Show what a publication would change and its check results, ask for confirmation, and approve it.
+    /// Show what a publication or a rebuild would change and its check results, ask for confirmation, and approve it.
     #[command(
         after_help = "Exit code: 0 approved, 1 not approved, 3 could not tell. See docs/guides/checks.md."
     )]
@@ -109,9 +117,9 @@ enum Command {
     /// Show a table's Keeper record, its replicas, its DDL queue entries and the evidence digest. Read-only.
     #[command(after_help = "Exit code: 0 shown, 3 could not tell.")]
     Inspect(inspect::Args),
-    /// Read a ClickHouse cluster and print a PublicationCluster, the SQL for its user and missing server settings. Read-only.
+    /// Read a ClickHouse cluster and print a PublicationCluster, the SQL for its user and missing server settings. With --apply, set it up.
     #[command(
-        after_help = "Exit code: 0 printed, 1 printed but the servers need a change, 2 printed with an unverified endpoint, 3 could not tell."
+        after_help = "Exit code: 0 printed, 1 printed but the servers need a change, 2 printed with an unverified endpoint, 3 could not tell. With --apply: 0 ready, 1 refused or blocked, 2 not ready yet, 3 could not tell."
     )]
     Init(Box<init::Args>),
     /// Run the operator's checks on a PublicationCluster. Read-only without --self-test.
@@ -180,18 +188,19 @@ pub fn main(cli: Cli) -> ExitCode {
     let result = match cli.command {
         // Taken for a limit, it would be none: the operator would publish everywhere.
         Command::Run(_) if cli.namespace.is_some() => {
-            eprintln!(
-                "error: run has no --namespace option. To limit the operator to some namespaces, use --namespaces a,b"
+            return usage_error(
+                "run has no --namespace option. To limit the operator to some namespaces, use --namespaces a,b",
             );
-            return ExitCode::from(USAGE);
         }
         Command::Run(args) => return run::main(args),
         Command::Crds { out } => print_crds(out),
-        Command::Publish(args) => return publish::main(&args),
+        Command::Publish(args) => return publish::main(*args),
         Command::Tables(args) => return tables::main(&args),
         Command::History(args) => return history::main(&args),
         Command::Rollback(args) => return history::rollback::main(&args),
         Command::Rebuild(args) => return rebuild::main(&args),
+        Command::Backfill(args) => return Task::Backfill.main(*args),
+        Command::Rebalance(args) => return Task::Rebalance.main(*args),
         Command::Plan(args) => return plan::main(&args),
         Command::Status(args) => return status::main(&args),
         Command::Approve(args) => return approve::main(&args),
@@ -209,6 +218,12 @@ pub fn main(cli: Cli) -> ExitCode {
         Command::Completion(args) => return completion::main(&args),
     };
     ended(result, ExitCode::FAILURE)
+}
+
+/// Ends a command whose line is wrong in a way that the parser does not see.
+fn usage_error(why: &str) -> ExitCode {
+    submit::note(&format!("error: {why}"));
+    ExitCode::from(USAGE)
 }
 
 fn ended(result: Result<(), Failure>, failed: ExitCode) -> ExitCode {

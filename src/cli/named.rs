@@ -1,14 +1,19 @@
-//! The ClusterPublication or PublicationSet that a command line names.
+//! Finds the objects that a command line names, by their own name or by that of their table.
 
-use super::{Failure, target};
-use crate::api::{ClusterPublication, ExtendedPublication, ExtendedSet};
+use super::Failure;
+use super::target::{self, Table};
+use crate::api::{ClusterPublication, ExtendedPublication, ExtendedSet, TableRebuild};
 pub(super) use crate::planner::screen::is_partial;
 use clap::ArgMatches;
 use kube::api::ListParams;
-use kube::{Api, Client};
+use kube::{Api, Client, ResourceExt};
 
 /// What may stand before the name of a set: our own word, and those of kubectl.
 const SET_PREFIXES: [&str; 4] = ["set/", "pubs/", "publicationset/", "publicationset.clickhouse.dpone.dev/"];
+const REBUILD_PREFIXES: [&str; 4] =
+    ["rebuild/", "trebuild/", "tablerebuild/", "tablerebuild.clickhouse.dpone.dev/"];
+/// The NAME of these commands can also be DATABASE.TABLE, with any characters.
+const TAKE_A_TABLE: [&str; 5] = ["approve", "receipt", "reclaim", "repair", "status"];
 
 pub(super) enum Named {
     Publication(Box<ClusterPublication>),
@@ -27,9 +32,24 @@ pub(super) fn misspelt(line: &ArgMatches) -> Option<String> {
     // That one is a table's.
     fields.into_iter().filter(|(id, _)| (command, *id) != ("adjudicate", "name")).find_map(|(id, field)| {
         let name = given.try_get_raw(id).ok()??.next()?.to_string_lossy();
-        let odd = name.chars().find(|c| !c.is_ascii_alphanumeric() && !"-._/".contains(*c))?;
+        let is_table = id == "name" && TAKE_A_TABLE.contains(&command) && may_be_a_table(&name);
+        let odd = odd_character(&name).filter(|_| !is_table)?;
         Some(format!("{field}: {name:?} contains {odd:?}. A Kubernetes name has only a-z, 0-9, '-' and '.'"))
     })
+}
+
+/// Gives the first character that keeps the name out of a URL.
+pub(super) fn odd_character(name: &str) -> Option<char> {
+    name.chars().find(|c| !c.is_ascii_alphanumeric() && !"-._/".contains(*c))
+}
+
+/// Whether the name has the form DATABASE.TABLE, and not KIND/NAME.
+pub(super) fn may_be_a_table(name: &str) -> bool {
+    name.contains('.') && !name.contains('/')
+}
+
+fn rebuild_name(text: &str) -> Option<&str> {
+    REBUILD_PREFIXES.iter().find_map(|prefix| text.strip_prefix(prefix))
 }
 
 /// The name in `set/NAME`.
@@ -39,6 +59,9 @@ pub(super) fn set_name(text: &str) -> Option<&str> {
 
 /// A plain name means the ClusterPublication if there is one, and else the set.
 pub(super) async fn find(client: &Client, namespace: &str, name: &str) -> kube::Result<Option<Named>> {
+    if odd_character(name).is_some() || rebuild_name(name).is_some() {
+        return Ok(None);
+    }
     let sets: Api<ExtendedSet> = Api::namespaced(client.clone(), namespace);
     let set = match set_name(name) {
         Some(name) => sets.get_opt(name).await?,
@@ -63,31 +86,78 @@ pub(super) async fn all(client: &Client, namespace: Option<&str>) -> kube::Resul
     Ok(all)
 }
 
-/// The newest publication of the table with this name, or the set that it is part of.
-pub(super) async fn newest_of_table(
+/// Lists the TableRebuilds of one namespace or of all.
+pub(super) async fn rebuilds(client: &Client, namespace: Option<&str>) -> kube::Result<Vec<TableRebuild>> {
+    let api: Api<TableRebuild> = match namespace {
+        Some(one) => Api::namespaced(client.clone(), one),
+        None => Api::all(client.clone()),
+    };
+    unless_unavailable(api.list(&ListParams::default()).await.map(|list| list.items))
+}
+
+/// Finds the TableRebuild NAME or rebuild/NAME.
+pub(super) async fn rebuild(
     client: &Client,
     namespace: &str,
     name: &str,
-) -> Result<Option<Named>, Failure> {
-    let mut tables = target::by_table(all(client, Some(namespace)).await?);
-    tables.retain(|table, _| table.is_called(name));
-    let newest: Vec<_> =
-        tables.iter().filter_map(|(table, own)| Some((table, shown(target::newest(own)?)))).collect();
-    match newest.as_slice() {
-        [] => Ok(None),
-        [(_, only)] => Ok(find(client, namespace, only).await?),
-        several => {
-            let each = several
-                .iter()
-                .map(|(table, last)| format!("{last} for {} on {}", table.name(), table.cluster));
-            Err(format!("{name} means several tables. Pass {}", each.collect::<Vec<_>>().join(", or "))
-                .into())
-        }
+) -> kube::Result<Option<TableRebuild>> {
+    let name = rebuild_name(name).unwrap_or(name);
+    Ok(rebuilds(client, Some(namespace)).await?.into_iter().find(|object| object.name_any() == name))
+}
+
+/// What a namespace has of one table.
+#[derive(Default)]
+pub(super) struct OfTable {
+    pub(super) publications: Vec<ExtendedPublication>,
+    /// It is the running rebuild, or else the newest.
+    pub(super) rebuild: Option<TableRebuild>,
+}
+
+/// Finds the objects of the table that passes the test. If several tables do, the error names an object of each.
+pub(super) async fn of_table(
+    client: &Client,
+    namespace: &str,
+    is_meant: impl Fn(&Table) -> bool,
+) -> Result<OfTable, Failure> {
+    let (publications, rebuilds) =
+        (all(client, Some(namespace)).await?, rebuilds(client, Some(namespace)).await?);
+    let tables = Vec::from_iter(Table::all(&publications, &rebuilds).into_iter().filter(is_meant));
+    let of = |table: &Table| OfTable {
+        publications: publications.iter().filter(|it| Table::of(it) == *table).cloned().collect(),
+        rebuild: table.latest_rebuild(&rebuilds).cloned(),
+    };
+    if tables.len() <= 1 {
+        return Ok(tables.first().map(of).unwrap_or_default());
     }
+    let each = tables.iter().filter_map(|table| {
+        let OfTable { publications, rebuild } = of(table);
+        let last =
+            target::newest(&publications).map(|it| shown(it)).or(rebuild.as_ref().map(shown_rebuild))?;
+        Some(format!("{last} for {} on {}", table.name(), table.cluster))
+    });
+    Err(format!("the name means several tables. Pass {}", Vec::from_iter(each).join(", or ")).into())
+}
+
+/// Gives the newest of these publications, or the set that it is part of.
+pub(super) async fn newest(
+    client: &Client,
+    publications: &[ExtendedPublication],
+) -> kube::Result<Option<Named>> {
+    let Some(newest) = target::newest(publications) else { return Ok(None) };
+    find(client, &newest.namespace().unwrap_or_default(), &shown(newest)).await
+}
+
+/// Gives the publication that switches the table, once the operator has created it.
+pub(super) async fn publication_of(client: &Client, rebuild: &TableRebuild) -> kube::Result<Option<Named>> {
+    find(client, &rebuild.namespace().unwrap_or_default(), &publication_name(rebuild)).await
+}
+
+pub(super) fn publication_name(rebuild: &TableRebuild) -> String {
+    crate::cluster_access::rebuild::publication(rebuild).name_any()
 }
 
 /// An older installation has no such kind, and an older role has no right to it.
-fn unless_unavailable<T: Default>(answer: kube::Result<T>) -> kube::Result<T> {
+pub(super) fn unless_unavailable<T: Default>(answer: kube::Result<T>) -> kube::Result<T> {
     match answer {
         Err(kube::Error::Api(status)) if matches!(status.code, 403 | 404) => Ok(T::default()),
         other => other,
@@ -98,6 +168,10 @@ fn unless_unavailable<T: Default>(answer: kube::Result<T>) -> kube::Result<T> {
 pub(super) fn shown(object: &ClusterPublication) -> String {
     let prefix = if object.is_of_set() { SET_PREFIXES[0] } else { "" };
     format!("{prefix}{}", object.metadata.name.as_deref().unwrap_or_default())
+}
+
+pub(super) fn shown_rebuild(object: &TableRebuild) -> String {
+    format!("{}{}", REBUILD_PREFIXES[0], object.name_any())
 }
 
 /// What a publication does, for a title.

@@ -5,8 +5,8 @@ use super::output::size;
 use super::output::{Format, columns, could_not_tell, tell};
 use super::submit::{cluster, duration};
 use super::tables::age;
-use super::target::Wanted;
-use super::{Failure, block_on};
+use super::target::{reference, split};
+use super::{Failure, block_on, clusters, usage_error};
 use crate::api::{
     ClusterRef, PinnedTable, PruneState, PrunedTable, PublicationPrune, PublicationPruneSpec,
     PublicationPruneStatus,
@@ -28,14 +28,15 @@ const POLL: Duration = Duration::from_millis(200);
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
-    /// Only the candidates of this table. Defaults to all tables of the database.
+    /// The table whose candidates are dropped.
+    #[arg(value_name = "DATABASE.TABLE", required_unless_present = "database")]
     target: Option<String>,
-    /// The PublicationCluster. Without NAMESPACE it is in the namespace of the request.
+    /// The PublicationCluster. Defaults to that of the table's earlier publications, or to the only one that the namespace may use.
     #[arg(long, value_name = "[NAMESPACE/]NAME", value_parser = cluster)]
-    cluster: ClusterRef,
-    /// Database of the candidates.
+    cluster: Option<ClusterRef>,
+    /// Database of the candidates. Without a table, those of all its tables are dropped.
     #[arg(long, value_name = "NAME")]
-    database: String,
+    database: Option<String>,
     /// A namespace that may publish to the database. Defaults to the namespace of the kubeconfig context.
     #[arg(short, long)]
     namespace: Option<String>,
@@ -66,19 +67,29 @@ struct Report<'a> {
 }
 
 pub(super) fn main(args: &Args) -> ExitCode {
-    block_on(prune(args)).unwrap_or_else(|error| could_not_tell(&error))
+    let (database, target) = match args.target.as_ref().map(|name| split(name, args.database.as_deref())) {
+        Some(Ok((database, target))) => (database, Some(target)),
+        Some(Err(why)) => return usage_error(&why),
+        None => (args.database.clone().unwrap_or_default(), None),
+    };
+    block_on(prune(args, &database, target.as_deref())).unwrap_or_else(|error| could_not_tell(&error))
 }
 
-async fn prune(args: &Args) -> Result<ExitCode, Failure> {
+async fn prune(args: &Args, database: &str, target: Option<&str>) -> Result<ExitCode, Failure> {
     let (client, namespace) = args.access.connect(args.namespace.as_ref()).await?;
-    let api = Api::namespaced(client, &namespace);
-    let listed = ask(&api, args, Vec::new()).await?;
-    let mut report = Report {
-        database: &args.database,
-        target: args.target.as_deref(),
-        tables: listed.tables,
-        omitted: listed.omitted.unwrap_or(0),
+    let listing = PublicationPruneSpec {
+        cluster_ref: match &args.cluster {
+            Some(cluster) => cluster.clone(),
+            None => reference(&clusters::for_author(&client, &namespace, database, target).await?),
+        },
+        database: database.to_owned(),
+        target: target.map(str::to_owned),
+        min_age_seconds: args.older_than.as_secs().try_into()?,
+        drop: Vec::new(),
     };
+    let api = Api::namespaced(client, &namespace);
+    let listed = ask(&api, listing.clone()).await?;
+    let mut report = Report { database, target, tables: listed.tables, omitted: listed.omitted.unwrap_or(0) };
     let unused = report.tables.iter().filter(|table| table.state == PruneState::Unused);
     let unused: Vec<_> =
         unused.map(|table| PinnedTable { name: table.name.clone(), uuids: table.uuids.clone() }).collect();
@@ -97,7 +108,7 @@ async fn prune(args: &Args) -> Result<ExitCode, Failure> {
         }
     }
     let (mut kept, mut unfinished) = (false, false);
-    for ended in ask(&api, args, unused).await?.tables {
+    for ended in ask(&api, PublicationPruneSpec { drop: unused, ..listing }).await?.tables {
         kept |= ended.state == PruneState::Kept;
         unfinished |= ended.state == PruneState::Dropping;
         if let Some(table) = report.tables.iter_mut().find(|table| table.name == ended.name) {
@@ -111,19 +122,9 @@ async fn prune(args: &Args) -> Result<ExitCode, Failure> {
 /// Creates one request and waits for its answer. Deleting the request afterwards also calls off what is left of it.
 async fn ask(
     api: &Api<PublicationPrune>,
-    args: &Args,
-    drop: Vec<PinnedTable>,
+    spec: PublicationPruneSpec,
 ) -> Result<PublicationPruneStatus, Failure> {
-    let drops = !drop.is_empty();
-    let wanted =
-        args.target.as_deref().map(|name| Wanted { name, database: Some(&args.database), cluster: None });
-    let spec = PublicationPruneSpec {
-        cluster_ref: args.cluster.clone(),
-        database: args.database.clone(),
-        target: wanted.and_then(|it| it.as_written()).map(|(_, table)| table),
-        min_age_seconds: args.older_than.as_secs().try_into()?,
-        drop,
-    };
+    let drops = !spec.drop.is_empty();
     let name = format!("prune-{:016x}", rand::random::<u64>());
     match api.create(&PostParams::default(), &PublicationPrune::new(&name, spec)).await {
         Err(kube::Error::Api(status)) if status.code == 404 && !status.message.starts_with("namespaces") => {

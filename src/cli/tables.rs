@@ -1,10 +1,10 @@
-//! `tables`: one row for each target, from the publications and sets in Kubernetes. ClickHouse is not asked.
+//! `tables`: one row for each target, from the publications and sets in Kubernetes, and one for its last rebuild. ClickHouse is not asked.
 
 use super::access::Access;
 use super::output::{Format, columns, could_not_tell, tell};
 use super::target::{self, Table};
-use super::{Failure, block_on, named};
-use crate::api::{ExtendedPublication, Outcome};
+use super::{Failure, block_on, named, rebuild};
+use crate::api::{ExtendedPublication, Outcome, RebuildPhase, TableRebuild};
 use crate::environment::kube_now;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
@@ -32,6 +32,23 @@ struct Tables {
     /// None stands for all.
     namespace: Option<String>,
     tables: Vec<Row>,
+    rebuilds: Vec<Rebuild>,
+}
+
+/// A table's running rebuild, or else its newest.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Rebuild {
+    #[serde(flatten)]
+    table: Table,
+    #[serde(flatten)]
+    last: Last,
+    /// It is the name of the command that starts such a rebuild.
+    kind: &'static str,
+    phase: RebuildPhase,
+    suspended: bool,
+    rows_copied: i64,
+    rows_left: i64,
 }
 
 #[derive(Debug, Serialize)]
@@ -48,7 +65,7 @@ struct Row {
     last_publication: Last,
 }
 
-/// The newest publication, however it ends.
+/// The newest publication or rebuild, however it ends.
 #[derive(Debug, Serialize)]
 struct Last {
     namespace: String,
@@ -67,14 +84,27 @@ async fn show(args: &Args) -> Result<(), Failure> {
     let (client, namespace) = args.access.connect(args.namespace.as_ref()).await?;
     let namespace = (!args.all_namespaces).then_some(namespace);
     let objects = named::all(&client, namespace.as_deref()).await?;
+    let rebuilds = named::rebuilds(&client, namespace.as_deref()).await?;
     let now = kube_now();
-    tell(&Tables::new(namespace, objects, &now), args.output, |tables| tables.screen(&now))
+    tell(&Tables::new(namespace, objects, &rebuilds, &now), args.output, |tables| tables.screen(&now))
 }
 
 impl Tables {
-    fn new(namespace: Option<String>, objects: Vec<ExtendedPublication>, now: &Time) -> Self {
+    fn new(
+        namespace: Option<String>,
+        objects: Vec<ExtendedPublication>,
+        rebuilds: &[TableRebuild],
+        now: &Time,
+    ) -> Self {
         let tables = target::by_table(objects).into_iter();
-        Self { namespace, tables: tables.filter_map(|(table, own)| Row::new(table, &own, now)).collect() }
+        let rebuilt = Table::all(&[], rebuilds);
+        let rebuilds =
+            rebuilt.iter().filter_map(|table| table.latest_rebuild(rebuilds)).map(Rebuild::of).collect();
+        Self {
+            namespace,
+            rebuilds,
+            tables: tables.filter_map(|(table, own)| Row::new(table, &own, now)).collect(),
+        }
     }
 
     fn screen(&self, now: &Time) -> String {
@@ -89,16 +119,81 @@ impl Tables {
             "LAST OUTCOME",
             "LAST PUBLICATION",
         ];
-        let rows =
-            std::iter::once(heading.map(str::to_owned)).chain(self.tables.iter().map(|row| row.cells(now)));
-        match (&self.namespace, self.tables.is_empty()) {
-            (None, true) => "No namespace has a publication.".to_owned(),
-            (Some(namespace), true) => {
-                format!("Namespace {namespace} has no publication. Choose another with -n, or all with -A.")
+        let of_rebuilds = [
+            "NAMESPACE",
+            "TABLE",
+            "CLUSTER",
+            "KIND",
+            "PHASE",
+            "ROWS COPIED",
+            "ROWS LEFT",
+            "OUTCOME",
+            "LAST REBUILD",
+        ];
+        let lists = [
+            self.list(heading, self.tables.iter().map(|row| row.cells(now))),
+            self.list(of_rebuilds, self.rebuilds.iter().map(Rebuild::cells)),
+        ];
+        match (&self.namespace, &lists) {
+            (None, [None, None]) => "No namespace has a publication or a rebuild.".to_owned(),
+            (Some(namespace), [None, None]) => {
+                format!(
+                    "Namespace {namespace} has no publication or rebuild. Choose another with -n, or all with -A."
+                )
             }
-            (None, false) => columns("", &rows.collect::<Vec<_>>()),
-            (Some(_), false) => columns("", &rows.map(|[_, rest @ ..]| rest).collect::<Vec<_>>()),
+            _ => Vec::from_iter(lists.into_iter().flatten()).join("\n"),
         }
+    }
+
+    /// Gives None if there is no row. The first column is shown only for all namespaces.
+    fn list(&self, heading: [&str; 9], rows: impl Iterator<Item = [String; 9]>) -> Option<String> {
+        let rows = Vec::from_iter(std::iter::once(heading.map(str::to_owned)).chain(rows));
+        (rows.len() > 1).then(|| match self.namespace {
+            None => columns("", &rows),
+            Some(_) => columns("", &Vec::from_iter(rows.into_iter().map(|[_, rest @ ..]| rest))),
+        })
+    }
+}
+
+impl Last {
+    /// `open` is the word for an object that has no outcome yet.
+    fn outcome_or(&self, open: &'static str) -> String {
+        let code = self.code.as_ref().map(|code| format!(" ({code})")).unwrap_or_default();
+        format!("{}{code}", self.outcome.map_or(open, Into::into))
+    }
+}
+
+impl Rebuild {
+    fn of(object: &TableRebuild) -> Self {
+        let status = object.status.clone().unwrap_or_default();
+        Self {
+            table: Table::of_rebuild(object),
+            last: Last {
+                namespace: object.namespace().unwrap_or_default(),
+                name: object.name_any(),
+                outcome: status.outcome,
+                code: status.error.map(|error| error.code),
+            },
+            kind: rebuild::tasks::command_of(&object.spec),
+            phase: status.phase.unwrap_or_default(),
+            suspended: object.spec.suspend,
+            rows_copied: status.rows_copied.unwrap_or(0),
+            rows_left: status.rows_left.unwrap_or(0),
+        }
+    }
+
+    fn cells(&self) -> [String; 9] {
+        [
+            self.last.namespace.clone(),
+            self.table.name(),
+            self.table.cluster.clone(),
+            self.kind.to_owned(),
+            self.phase.to_string(),
+            self.rows_copied.to_string(),
+            self.rows_left.to_string(),
+            self.last.outcome_or(if self.suspended { "Suspended" } else { "Running" }),
+            self.last.name.clone(),
+        ]
     }
 }
 
@@ -127,7 +222,6 @@ impl Row {
         let last = &self.last_publication;
         let or_dash = |cell: Option<String>| cell.unwrap_or_else(|| "-".to_owned());
         let age = self.published_at.as_ref().map(|at| age(now.0.as_second() - at.0.as_second()));
-        let code = last.code.as_ref().map(|code| format!(" ({code})")).unwrap_or_default();
         [
             last.namespace.clone(),
             self.table.name(),
@@ -136,7 +230,7 @@ impl Row {
             or_dash(age) + if self.rollback { " (rollback)" } else { "" },
             self.retained.len().to_string(),
             self.leftover_candidates.len().to_string(),
-            format!("{}{code}", last.outcome.map_or("Running", Into::into)),
+            last.outcome_or("Running"),
             last.name.clone(),
         ]
     }
@@ -191,8 +285,8 @@ mod tests {
             db.t   p/c      200   10h            1         1         Failed (SUPERSEDED)  t-3\n\
             db.u   p/c      100   9h (rollback)  0         0         Succeeded            t-3\n\
             db.v   p/c      -     -              0         0         Running              t-4\n";
-        assert_eq!(Tables::new(Some("p".into()), objects.clone(), &now).screen(&now), wanted);
-        assert!(Tables::new(None, objects, &now).screen(&now).contains("\np          db.t "));
+        assert_eq!(Tables::new(Some("p".into()), objects.clone(), &[], &now).screen(&now), wanted);
+        assert!(Tables::new(None, objects, &[], &now).screen(&now).contains("\np          db.t "));
     }
 
     #[test]

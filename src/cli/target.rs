@@ -2,7 +2,9 @@
 
 use super::named::is_partial;
 use super::submit::Stop;
-use crate::api::{ClusterPublication, ClusterPublicationStatus, ClusterRef, ExtendedPublication, Outcome};
+use crate::api::{
+    ClusterPublication, ClusterPublicationStatus, ClusterRef, ExtendedPublication, Outcome, TableRebuild,
+};
 use kube::ResourceExt;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,6 +24,21 @@ impl Table {
         Self { cluster, database: spec.database.clone(), target: spec.target.clone() }
     }
 
+    pub(super) fn of_rebuild(object: &TableRebuild) -> Self {
+        Self::of(&crate::cluster_access::rebuild::publication(object))
+    }
+
+    /// Gives the tables that these objects name.
+    pub(super) fn all(publications: &[ExtendedPublication], rebuilds: &[TableRebuild]) -> BTreeSet<Self> {
+        publications.iter().map(|it| Self::of(it)).chain(rebuilds.iter().map(Self::of_rebuild)).collect()
+    }
+
+    /// Gives the table's running rebuild, or else its newest.
+    pub(super) fn latest_rebuild<'a>(&self, rebuilds: &'a [TableRebuild]) -> Option<&'a TableRebuild> {
+        let own = rebuilds.iter().filter(|object| Self::of_rebuild(object) == *self);
+        own.max_by_key(|object| (!has_ended(object), object.creation_timestamp()))
+    }
+
     pub(super) fn name(&self) -> String {
         format!("{}.{}", self.database, self.target)
     }
@@ -32,8 +49,48 @@ impl Table {
     }
 
     pub(super) fn cluster_ref(&self) -> ClusterRef {
-        let (namespace, name) = self.cluster.split_once('/').unwrap_or_default();
-        ClusterRef { name: name.to_owned(), namespace: Some(namespace.to_owned()) }
+        reference(&self.cluster)
+    }
+}
+
+// These arguments name a table of which the namespace may have no object yet.
+#[derive(Debug, clap::Args)]
+#[group(skip)]
+pub(super) struct TableArgs {
+    /// The table. On shards, it is the local table.
+    #[arg(value_name = "DATABASE.TABLE", group = "named_table")]
+    table: Option<String>,
+    /// Database of the table. Needed only if either name has a dot.
+    #[arg(long, value_name = "NAME", requires = "named_table")]
+    database: Option<String>,
+    /// The table's name without its database.
+    #[arg(long, value_name = "NAME", group = "named_table", requires = "database", hide = true)]
+    target: Option<String>,
+}
+
+impl TableArgs {
+    pub(super) fn is_given(&self) -> bool {
+        self.table.is_some() || self.target.is_some()
+    }
+
+    /// Gives the database and the table.
+    pub(super) fn names(&self) -> Result<(String, String), String> {
+        match (&self.table, self.database.clone().zip(self.target.clone())) {
+            (Some(name), _) => split(name, self.database.as_deref()),
+            (None, names) => names.ok_or_else(|| "name the table as DATABASE.TABLE".to_owned()),
+        }
+    }
+}
+
+/// Gives the database and the table, if the command line can be read in only one way.
+pub(super) fn split(name: &str, database: Option<&str>) -> Result<(String, String), String> {
+    match (Wanted { name, database, cluster: None }).as_written() {
+        Some(names) if database.is_some() => Ok(names),
+        Some((_, table)) if table.contains('.') => {
+            Err(format!("{name} has several dots. Name its database with --database"))
+        }
+        Some((database, table)) if !database.is_empty() && !table.is_empty() => Ok((database, table)),
+        _ => Err(format!("write the table {name:?} as DATABASE.TABLE")),
     }
 }
 
@@ -77,6 +134,16 @@ impl Wanted<'_> {
 
 pub(super) fn qualified(cluster: &ClusterRef, namespace: &str) -> String {
     format!("{}/{}", cluster.namespace_or(namespace), cluster.name)
+}
+
+/// Reads what [`qualified`] gives.
+pub(super) fn reference(cluster: &str) -> ClusterRef {
+    let (namespace, name) = cluster.split_once('/').unwrap_or_default();
+    ClusterRef { name: name.to_owned(), namespace: Some(namespace.to_owned()) }
+}
+
+pub(super) fn has_ended(object: &TableRebuild) -> bool {
+    object.status.as_ref().is_some_and(|status| status.completion_time.is_some())
 }
 
 /// The publications of each target.

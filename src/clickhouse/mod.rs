@@ -8,7 +8,6 @@ mod authority;
 pub(crate) mod catalog;
 pub(crate) mod conversion;
 pub(crate) mod ddl;
-pub(crate) mod engine;
 mod facade;
 pub(crate) mod rebuild;
 pub(crate) mod records;

@@ -4,7 +4,8 @@ use super::credentials::{Asker, connect_rebuild_user};
 use super::{checks, not_admitted, scope, selected_labels};
 use crate::api::{
     ClusterPublication, ClusterPublicationSpec, Cutover, ExtendedCluster, ExtendedPublication,
-    PublicationAdditions, RebuildRef, RebuildRisk, RowExpectation, TableRebuild, TableRebuildSpec,
+    PublicationAdditions, RebuildDefinition, RebuildRef, RebuildRisk, RowExpectation, TableRebuild,
+    TableRebuildSpec,
 };
 use crate::clickhouse::Authority;
 use crate::clickhouse::rebuild::Servers;
@@ -13,12 +14,12 @@ use kube::runtime::reflector::ObjectRef;
 use kube::{Client, ResourceExt};
 use publication_protocol::code::ErrorCode;
 use publication_protocol::finding::Finding;
-use publication_protocol::identity::{RootId, ServerUuid};
+use publication_protocol::identity::{CANDIDATE_INFIX, RootId, ServerUuid};
 use publication_protocol::ports::ControlTable;
 use publication_protocol::record::Owner;
 use publication_protocol::rule::Rule;
 use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::rebuild::{Readiness, Rebuild, Request, Risk, Variant, Wish};
+use publication_protocol::unstable::rebuild::{Readiness, Rebuild, Redesign, Request, Risk, Variant, Wish};
 use std::collections::BTreeSet;
 
 const PAUSE_SECONDS: u64 = 10;
@@ -28,6 +29,25 @@ const ONLY_COMPARISON: &str = "clickhouse.dpone.dev/test-only-comparison";
 pub(crate) fn cluster_of(object: &TableRebuild) -> ObjectRef<ExtendedCluster> {
     let reference = &object.spec.cluster_ref;
     ObjectRef::new(&reference.name).within(reference.namespace_or(&object.namespace().unwrap_or_default()))
+}
+
+/// The table that the spec names, or else the one that the operator creates for this object.
+pub(crate) fn candidate(object: &TableRebuild) -> String {
+    let uid = object.uid().unwrap_or_default().replace('-', "");
+    object
+        .spec
+        .candidate
+        .clone()
+        .unwrap_or_else(|| format!("{}{CANDIDATE_INFIX}{uid:0<16.16}", object.spec.target))
+}
+
+pub(crate) fn redesign(definition: RebuildDefinition) -> Redesign {
+    let mut redesign = Redesign::default();
+    redesign.order_by = definition.order_by;
+    redesign.partition_by = definition.partition_by;
+    redesign.engine = definition.engine;
+    redesign.sql = definition.sql;
+    redesign
 }
 
 /// The publication that switches the table.
@@ -40,7 +60,7 @@ pub(crate) fn publication(object: &TableRebuild) -> ExtendedPublication {
             cluster_ref: spec.cluster_ref,
             database: spec.database,
             target: spec.target,
-            candidate: spec.candidate,
+            candidate: candidate(object),
             // An operator that does not know rebuilds must not publish a candidate that is half filled.
             rows: RowExpectation { min: Some(1 << 53), ..RowExpectation::default() },
             invocation_id: Some(format!("rebuild:{uid}")),
@@ -49,8 +69,13 @@ pub(crate) fn publication(object: &TableRebuild) -> ExtendedPublication {
     );
     publication.metadata.namespace = object.namespace();
     let rebuild = Some(RebuildRef { name, uid });
-    let additions =
-        PublicationAdditions { rebuild, checks: spec.checks, retain: spec.retain, ..Default::default() };
+    let additions = PublicationAdditions {
+        rebuild,
+        checks: spec.checks,
+        approval: spec.approval,
+        retain: spec.retain,
+        ..Default::default()
+    };
     ExtendedPublication::new(publication, additions)
 }
 
@@ -91,6 +116,7 @@ pub(crate) fn request(
         publication: publication.name_any(),
         readiness: Readiness::of(None, None),
         databases: Vec::new(),
+        definition: spec.candidate.is_none().then(|| redesign(spec.definition.clone().unwrap_or_default())),
         dropped_columns: spec.drop_columns.clone(),
         expressions: spec.columns.clone(),
         accepted: spec.accept.iter().map(risk).collect(),
@@ -176,6 +202,7 @@ pub(crate) fn from_record(record: &Rebuild, root: RootId, wish: Wish) -> Request
         publication: record.publication.clone(),
         readiness: Readiness::of(None, None),
         databases: Vec::new(),
+        definition: None,
         dropped_columns: Vec::new(),
         expressions: [].into(),
         accepted: [].into(),

@@ -3,11 +3,11 @@
 use super::definition::{SUSPICIOUS_TTL, setting_to_allow, settings_of_a_copy, with_table_setting};
 use super::order::Sorting;
 use super::session::{only_on, text};
-use super::shape::Shape;
 use super::target::{Replica, columns, groups, replicas};
 use super::{Error, Query, Result, Route, Session, Target, Upload};
-use crate::clickhouse::engine::LOOSE_DIMENSIONS;
 use publication_protocol::quoting::{identifier, literal};
+use publication_protocol::unstable::LOOSE_DIMENSIONS;
+use publication_protocol::unstable::Shape;
 use publication_protocol::unstable::server_error::{CANNOT_GET_CREATE_TABLE_QUERY, UNKNOWN_TABLE};
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,10 +1,10 @@
 //! The target's definition, and how to create a true copy of it.
 
-use super::shape::Shape;
 use super::{Error, Result, Session, Target};
-use crate::clickhouse::engine::Engine;
 use publication_protocol::generation::{Replication, TableRow, identify};
 use publication_protocol::quoting::{identifier, literal};
+use publication_protocol::unstable::Engine;
+use publication_protocol::unstable::Shape;
 use publication_protocol::unstable::data_type::{Kind, Type};
 use publication_protocol::unstable::{from_first_bracket, outer_parts};
 use serde::Deserialize;
@@ -95,8 +95,7 @@ impl Definition {
         } else {
             format!(" COMMENT {}", literal(&self.comment))
         };
-        // A replica that an installer copied has `{uuid}` written out.
-        let engine = Engine::parse(&self.engine_full.replace(&self.uuid, "{uuid}"));
+        let engine = Engine::of_table(&self.engine_full, &self.uuid);
         Some(format!(" ENGINE = {}{comment}", engine.with_fresh_path()))
     }
 }

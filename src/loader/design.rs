@@ -5,16 +5,13 @@
 
 use super::distributed::{self, Distributed};
 use super::sources::explain;
-use super::statement::bracketed;
 use super::target::Column;
 use super::{Error, Field, Query, Result, Session, Target};
-use crate::clickhouse::engine::Engine;
 use publication_protocol::quoting::{identifier, literal};
-use publication_protocol::unstable::has_name;
+use publication_protocol::unstable::Engine;
+use publication_protocol::unstable::{bracketed, has_name};
 
 const REPLICATED: &str = "Replicated";
-/// With `{uuid}`, the table can be renamed and each copy has a path of its own.
-const REPLICATION: [&str; 2] = ["'/clickhouse/tables/{uuid}/{shard}'", "'{replica}'"];
 
 /// The author's SQL for each part of the definition.
 #[derive(Clone, Copy)]
@@ -53,7 +50,7 @@ impl Design<'_> {
         let may_get_replicas = session.names(MACROS).await.is_ok();
         if target.has_replicas() || may_get_replicas || target.in_replicated_database || self.is_replicated()
         {
-            engine = replicated(engine, target);
+            engine = engine.replicated(target.in_replicated_database);
         }
         let mut clauses = String::new();
         for (option, clause, key) in
@@ -97,9 +94,7 @@ impl Design<'_> {
         if self.engine.is_some() {
             let (given, present) = (self.engine()?, &target.engine);
             let name = present.name.trim_start_matches(REPLICATED);
-            let own =
-                present.arguments.iter().skip(if present.is_replicated() { REPLICATION.len() } else { 0 });
-            let own = own.cloned().collect::<Vec<_>>().join(", ");
+            let own = present.own_arguments().join(", ");
             if given.name != name
                 || (self.is_replicated() && !present.is_replicated())
                 || !are_alike(session, target, "--engine", &given.arguments.join(", "), &own).await?
@@ -145,35 +140,9 @@ impl Design<'_> {
 
     /// Without replication.
     fn engine(&self) -> Result<Engine> {
-        plain_engine(self.engine.unwrap_or("MergeTree"))
+        Engine::named(self.engine.unwrap_or("MergeTree"))
+            .map_err(|why| Error::Refused(format!("--engine: {why}")))
     }
-}
-
-/// The engine with the replication of a new table.
-pub(super) fn replicated(mut engine: Engine, target: &Target) -> Engine {
-    engine.name.insert_str(0, REPLICATED);
-    // A Replicated database chooses the path itself.
-    if !target.in_replicated_database {
-        engine.arguments.splice(0..0, REPLICATION.map(str::to_owned));
-    }
-    engine
-}
-
-/// The value of `--engine`, without replication.
-pub(super) fn plain_engine(text: &str) -> Result<Engine> {
-    let text = text.trim();
-    let mut engine = Engine::parse(text);
-    let arguments = text[engine.name.len()..].trim_start();
-    let is_one_bracket = arguments.strip_prefix('(').and_then(|it| bracketed(it.strip_suffix(')')?));
-    let has_path = engine.is_replicated() && engine.arguments.first().is_some_and(|it| it.starts_with('\''));
-    let is_named = engine.name.ends_with("MergeTree") && engine.name.bytes().all(|b| b.is_ascii_alphabetic());
-    if !is_named || has_path || !(arguments.is_empty() || is_one_bracket.is_some()) {
-        return Err(Error::Refused(
-                "--engine: name an engine of the MergeTree family without a Keeper path or clauses, such as 'ReplacingMergeTree(version)'. It is replicated as the cluster needs".into(),
-            ));
-    }
-    engine.name = engine.name.trim_start_matches(REPLICATED).to_owned();
-    Ok(engine)
 }
 
 fn or_empty_tuple(key: &str) -> &str {

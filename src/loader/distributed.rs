@@ -6,8 +6,8 @@ use super::design::expression;
 use super::evolution::wider;
 use super::target::{Column, columns, groups, replicas};
 use super::{Error, Result, Session, Target};
-use crate::clickhouse::engine::Engine;
 use publication_protocol::quoting::{identifier, literal};
+use publication_protocol::unstable::Engine;
 use publication_protocol::unstable::has_name;
 use serde::Deserialize;
 

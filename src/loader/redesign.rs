@@ -1,134 +1,69 @@
 //! The definition of a rebuild's candidate: the target's with changes, one from a file, or that of another table.
 
 use super::definition::Definition;
-use super::design::{expression, plain_engine, replicated};
-use super::shape::{Shape, inside};
 use super::{Error, Result, Session, Target};
-use crate::clickhouse::engine::Engine;
-use publication_protocol::quoting::{identifier, literal};
-use publication_protocol::unstable::{from_first_bracket, has_name};
+use publication_protocol::quoting::literal;
+use publication_protocol::unstable::rebuild::{Field, Redesign, Refusal, alter_instead, difference};
+use publication_protocol::unstable::{Engine, Shape};
 
-/// The author's SQL for each change.
-pub(crate) struct Redesign<'a> {
-    pub order_by: Option<&'a str>,
-    pub partition_by: Option<&'a str>,
-    pub engine: Option<&'a str>,
-    /// A CREATE TABLE, or what follows its name.
-    pub definition: Option<&'a str>,
-    /// A table of the target's database whose definition is taken.
-    pub like: Option<&'a str>,
-    pub dropped: &'a [String],
+fn option(field: Field) -> &'static str {
+    match field {
+        Field::OrderBy => "--order-by",
+        Field::PartitionBy => "--partition-by",
+        Field::Engine => "--engine",
+        _ => "--definition",
+    }
 }
 
-impl Redesign<'_> {
-    /// What follows the candidate's name in CREATE TABLE. Creates nothing.
-    pub(crate) async fn sql(&self, session: &Session, target: &Target) -> Result<String> {
-        if let Some(name) = self.dropped.iter().find(|name| !target.has_column(name)) {
-            let (shown, name) = (target.shown(), identifier(name));
-            return Err(Error::Refused(format!("--drop-column: {shown} has no column {name}")));
-        }
-        let mut shape = match (self.definition, self.like) {
-            (Some(text), _) => formatted(session, from_first_bracket(text).unwrap_or_default())
-                .await
-                .map_err(|error| error.within("--definition"))?,
-            (None, Some(table)) => {
-                let gone =
-                    format!("{}.{table} is gone. Pass its definition as --definition", target.database);
-                Definition::read(session, &target.database, table)
-                    .await?
-                    .ok_or(Error::Refused(gone))?
-                    .shape()?
-            }
-            (None, None) => self.changed(session, target).await?,
-        };
+impl From<Refusal> for Error {
+    fn from(refusal: Refusal) -> Self {
+        Self::Refused(format!("{}: {}", option(refusal.field), refusal.why))
+    }
+}
+
+impl Target {
+    /// What follows the candidate's name in CREATE TABLE. The server only parses the author's text.
+    pub(crate) async fn redesigned(
+        &self,
+        session: &Session,
+        redesign: &Redesign,
+        dropped: &[String],
+    ) -> Result<String> {
+        let draft = redesign.draft(&self.definition.shape()?, dropped)?;
+        let printed =
+            session.names(&format!("SELECT formatQuerySingleLine({}) AS name", literal(&draft))).await;
+        let printed = printed.map_err(|error| error.within(&redesign.fields(option)))?;
+        self.beside(&redesign.shape(&printed.concat())?)
+    }
+
+    /// The same for a candidate that is like another table of the database.
+    pub(crate) async fn redesigned_like(&self, session: &Session, table: &str) -> Result<String> {
+        let gone = format!("{}.{table} is gone. Pass its definition as --definition", self.database);
+        let shape =
+            Definition::read(session, &self.database, table).await?.ok_or(Error::Refused(gone))?.shape()?;
+        let replicated = self.beside(&shape)?;
+        // Only an undo takes the replication away, and only while no shard has a second replica.
+        Ok(if shape.is_replicated || self.has_replicas() { replicated } else { shape.sql() })
+    }
+
+    fn beside(&self, shape: &Shape) -> Result<String> {
         if shape.sql().contains("'[HIDDEN]'") {
             return Err(Error::Refused(
                 "the definition has a secret, which ClickHouse hides. Write it out in a file for --definition".into(),
             ));
         }
-        let own = Engine::parse(&target.definition.engine_full.replace(&target.definition.uuid, "{uuid}"));
-        let engine = Engine::parse(shape.get("ENGINE ="));
-        let engine = match (own.is_replicated(), shape.is_replicated) {
-            (false, true) => replicated(engine, target),
-            // Only an undo takes the replication away, and only while no shard has a second replica.
-            (true, false) if self.like.is_some() && !target.has_replicas() => engine,
-            _ => engine.replicated_like(&own),
-        };
-        shape.set("ENGINE =", engine.with_fresh_path());
-        Ok(shape.sql())
+        let own = Engine::of_table(&self.definition.engine_full, &self.definition.uuid);
+        Ok(shape.sql_beside(&own, self.in_replicated_database))
     }
 
-    async fn changed(&self, session: &Session, target: &Target) -> Result<Shape> {
-        let mut shape = target.definition.shape()?;
-        // The columns come first, in their order.
-        let mut columns = target.columns.iter();
-        shape.elements.retain(|_| columns.next().is_none_or(|column| !self.dropped.contains(&column.name)));
-        for (option, clause, key) in
-            [("--partition-by", "PARTITION BY", self.partition_by), ("--order-by", "ORDER BY", self.order_by)]
-        {
-            let Some(key) = key else { continue };
-            shape.set(clause, expression(option, inside(key).unwrap_or(key))?);
-            shape = formatted(session, &shape.sql()).await.map_err(|error| error.within(option))?;
-            if target.columns.iter().any(|it| it.r#type.contains("Nullable(") && has_name(key, &it.name)) {
-                shape.add_setting("allow_nullable_key", "1");
-            }
-        }
-        if let Some(engine) = self.engine {
-            shape.is_replicated = Engine::parse(engine.trim()).is_replicated();
-            let engine = plain_engine(engine)?;
-            if engine.name != "MergeTree" && shape.elements.iter().any(|it| it.starts_with("PROJECTION ")) {
-                shape.add_setting("deduplicate_merge_projection_mode", "'rebuild'");
-            }
-            shape.set("ENGINE =", engine.without_replication());
-        }
-        let order = shape.key("ORDER BY");
-        if self.order_by.is_some() {
-            // Without the clause, the primary key is the sorting key.
-            if !order.starts_with(&shape.key("PRIMARY KEY")) {
-                shape.set("PRIMARY KEY", String::new());
-            }
-            if let Some(sample) = shape.key("SAMPLE BY").iter().find(|it| !order.contains(it)) {
-                return Err(Error::Refused(format!(
-                    "--order-by: {} has SAMPLE BY {sample}, which must be part of the key. Add it, or remove the clause with --definition",
-                    target.shown()
-                )));
-            }
-        }
-        Ok(shape)
-    }
-}
-
-/// The server parses the text as one statement, and runs nothing.
-async fn formatted(session: &Session, definition: &str) -> Result<Shape> {
-    let create = literal(&format!("CREATE TABLE t {definition}"));
-    let printed = session.names(&format!("SELECT formatQuerySingleLine({create}) AS name")).await?;
-    printed.first().and_then(|create| Shape::parse(create)).ok_or_else(|| {
-        Error::Refused(
-            "write one CREATE TABLE with its columns and an engine of the MergeTree family, as SHOW CREATE TABLE prints it, and without a clause that this version does not know".into(),
-        )
-    })
-}
-
-impl Target {
     /// The lines that only this table has, after `-`, and those that only the other has, after `+`.
     pub(crate) fn difference(&self, other: &Self) -> Result<Vec<String>> {
-        let (old, new) = (self.definition.shape()?.lines(), other.definition.shape()?.lines());
-        let only = |sign: char, these: &[String], those: &[String]| -> Vec<String> {
-            these.iter().filter(|line| !those.contains(line)).map(|line| format!("{sign} {line}")).collect()
-        };
-        let mut lines = [only('-', &old, &new), only('+', &new, &old)].concat();
-        match (self.engine.is_replicated(), other.engine.is_replicated()) {
-            (false, true) => lines.push("the table becomes replicated".to_owned()),
-            (true, false) => lines.push("the table is no longer replicated".to_owned()),
-            _ => {}
-        }
-        let order = Vec::from_iter(other.columns.iter().map(|it| it.name.as_str()));
-        let kept =
-            Vec::from_iter(self.columns.iter().map(|it| it.name.as_str()).filter(|it| order.contains(it)));
-        if !order.starts_with(&kept) {
-            lines.push(format!("the columns are in another order: {}", order.join(", ")));
-        }
-        Ok(lines)
+        Ok(difference(&self.definition.shape()?, &other.definition.shape()?))
+    }
+
+    pub(crate) fn alter_instead(&self, other: &Self) -> Result<Option<String>> {
+        let table = self.sibling(&self.table) + &self.on_cluster();
+        Ok(alter_instead(&table, &self.definition.shape()?, &other.definition.shape()?))
     }
 
     pub(crate) fn has_ttl_from_a_dictionary(&self) -> bool {

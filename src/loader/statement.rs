@@ -67,14 +67,6 @@ impl Statement {
     }
 }
 
-/// The text in parentheses. None if it would end them early, or not let them end.
-pub(super) fn bracketed(text: &str) -> Option<String> {
-    // A final comment ends with its line.
-    ["", "\n"].into_iter().map(|end| format!("({text}{end})")).find(|whole| {
-        outer_parts(&format!("{whole} x")) == [0..whole.len(), whole.len() + 1..whole.len() + 2]
-    })
-}
-
 fn is_set_operator(word: &str) -> bool {
     ["UNION", "INTERSECT", "EXCEPT"].contains(&word)
 }
@@ -100,15 +92,6 @@ mod tests {
             ),
         ] {
             assert_eq!(split(&format!("SELECT 'é'{tail}")), ("SELECT 'é'".to_owned(), settings.to_owned()));
-        }
-    }
-
-    #[test]
-    fn an_expression_stays_inside_its_brackets() {
-        assert_eq!(bracketed("a, f(')')").as_deref(), Some("(a, f(')'))"));
-        assert_eq!(bracketed("a -- why").as_deref(), Some("(a -- why\n)"));
-        for text in ["a) TTL (b", "f(a", "a)", "'a", "a) --"] {
-            assert_eq!(bracketed(text), None, "{text}");
         }
     }
 

@@ -12,6 +12,7 @@ use crate::presentation::text::{screen, size};
 use kube::{Api, ResourceExt};
 use publication_protocol::code::ErrorCode;
 use publication_protocol::finding::Finding;
+use publication_protocol::rule::Rule;
 use publication_protocol::unstable::rebuild::{View, plan};
 use serde::Serialize;
 use serde_json::Value;
@@ -26,7 +27,7 @@ struct Report {
     /// Namespace and name of the object.
     rebuild: String,
     table: String,
-    /// These two are absent if an objection came before they were known.
+    /// These two are absent if an objection came before they were known, and without a candidate.
     rows: Option<u64>,
     bytes: Option<u64>,
     writers: Vec<String>,
@@ -49,7 +50,8 @@ pub(super) async fn answer(look: Look<'_>, document: &Value, namespace: Option<S
         Some(_) => Verdict::Waiting,
         None => Verdict::Admissible,
     };
-    let [rows, bytes] = [view.rows_left, view.bytes].map(|n| (n > 0 || objection.is_none()).then_some(n));
+    let was_surveyed = objection.is_none() && !text("/spec/candidate").is_empty();
+    let [rows, bytes] = [view.rows_left, view.bytes].map(|n| (n > 0 || was_surveyed).then_some(n));
     let mut text = format!("{KIND} {rebuild} rebuilds {table}\n");
     text.extend(rows.map(|rows| format!("  rows to copy: {rows}\n")));
     text.extend(bytes.map(|bytes| format!("  uncompressed: {}\n", size(bytes.cast_signed()))));
@@ -79,6 +81,18 @@ fn parse(value: &Value, namespace: Option<String>) -> Result<TableRebuild, Findi
     object.metadata.namespace = namespace;
     let cluster = &object.spec.cluster_ref;
     object_names(&object.metadata, &cluster.name, cluster.namespace.as_deref())?;
+    let spec = &object.spec;
+    let is_implied = spec.candidate.is_none() && (spec.backfill.is_some() || spec.rebalance.is_some());
+    if spec.candidate.is_some() == spec.definition.is_some() && !is_implied {
+        let message = "definition: give either definition, or a candidate that you have created";
+        return Err(Rule::Y16.blocks(ErrorCode::SpecInvalid, message));
+    }
+    if let Some(it) = spec.definition.as_ref().filter(|it| it.sql.is_some())
+        && (it.order_by.is_some() || it.partition_by.is_some() || it.engine.is_some())
+    {
+        let message = "definition: sql describes the whole table; leave out orderBy, partitionBy and engine";
+        return Err(Rule::Y16.blocks(ErrorCode::SpecInvalid, message));
+    }
     Ok(object)
 }
 

@@ -8,5 +8,6 @@ mod manifests;
 mod preflight;
 mod receipt;
 mod screens;
+mod spellings;
 mod support;
 mod watch;

@@ -6,7 +6,7 @@ use publication_operator::cli::colour::painted;
 use publication_operator::cli::status::changes::{Change, change, heading, seconds};
 use publication_operator::cli::status::live::{Size, fitted, frame, left};
 use publication_operator::cli::status::screen;
-use publication_operator::cli::status::view::View;
+use publication_operator::cli::status::view::{ErrorView, View};
 use std::path::Path;
 use std::time::Duration;
 
@@ -34,6 +34,17 @@ fn story() -> Vec<Change> {
 fn printed() -> String {
     let lines: String = story().into_iter().map(|Change { row, notes }| row + &notes).collect();
     heading() + &lines
+}
+
+#[test]
+fn running_checks_do_not_look_like_an_error() {
+    let (code, message) = ("CHECKS_RUNNING".to_owned(), "1 of 2 have finished".to_owned());
+    let checking =
+        View { error: Some(ErrorView { code, message, remedy: Some("Wait.".to_owned()) }), ..view("unseen") };
+    for text in [screen::table(&checking), line(Duration::ZERO, None, &checking).unwrap()] {
+        assert!(text.to_lowercase().contains("running the checks"), "{text}");
+        assert!(!text.contains("CHECKS_RUNNING") && !text.contains("Wait."), "{text}");
+    }
 }
 
 #[test]

@@ -43,7 +43,7 @@ class LocalNode:
         run("tools/node", "import", archive)
 
     @staticmethod
-    def on_node(*command):
+    def on_node(*command: str) -> str:
         return run("tools/node", "exec", *command)
 
     @staticmethod
@@ -89,7 +89,7 @@ class Kind:
         run("docker", "build", "-q", "-f", "Dockerfile", "-t", self.image, "target/image")
         run("kind", "load", "docker-image", "--name", self.cluster, self.image)
 
-    def on_node(self, *command):
+    def on_node(self, *command: str) -> str:
         return run("docker", "exec", f"{self.cluster}-control-plane", *command)
 
     def down(self) -> int:
@@ -107,7 +107,7 @@ class Operated(Kubernetes):
         self.where = where
         where.ours = again
 
-    def before_case(self):
+    def before_case(self) -> None:
         """Undoes what a failed case may have left."""
 
     def install(self, *options: str) -> None:
@@ -116,7 +116,7 @@ class Operated(Kubernetes):
         self.helm("upgrade", "--install", "publication-operator", "charts/publication-operator", "--namespace", OPERATOR,
                   "--create-namespace", "--skip-crds", "--wait", "--timeout", f"{READY_S}s", *values)
 
-    def ready(self):
+    def ready(self) -> None:
         self.kubectl("-n", "platform", "wait", "publicationcluster/analytics", "--for=condition=Ready", f"--timeout={READY_S}s")
 
     def rolled_out(self, namespace: str, workload: str) -> None:
@@ -137,8 +137,7 @@ class Bed(Operated):
         if not again:
             self._start()
         where.operator_image()
-        self.kubectl("apply", "-f", "kind/publication-cluster.yaml")
-        self._create_publisher()
+        self.register()
         self.install()
         if again:
             self.restart_operator()
@@ -160,18 +159,19 @@ class Bed(Operated):
                 until(pod, lambda: self.members.sql(pod, create))  # pylint: disable=cell-var-from-loop
         self.kubectl("apply", "--server-side", "-k", "crds")
 
-    def before_case(self):
+    def before_case(self) -> None:
         release_all(self.members)
 
-    def _create_publisher(self):
-        """The operator's ClickHouse user, with exactly the rights that `grants` prints."""
+    def register(self) -> None:
+        """The PublicationCluster, and the operator's ClickHouse user with exactly the rights that `grants` prints."""
+        self.kubectl("apply", "-f", "kind/publication-cluster.yaml")
         self.members.everywhere(f"CREATE USER OR REPLACE publisher IDENTIFIED BY '{self.members.password}'")
         self.store_password()
         printed = run("target/image/publication-operator", "grants", "--cluster", "analytics", "-n", "platform", "-o", "json", env=self.env)
         for statement in json.loads(printed)["statements"]:
             self.members.everywhere(statement["sql"])
 
-    def store_password(self):
+    def store_password(self) -> None:
         self.secret("platform", "ch-publisher", username="publisher", password=self.members.password)
 
     def older_kinds(self):

@@ -6,15 +6,16 @@ from datetime import datetime
 from zoneinfo import ZoneInfo
 
 from beds import NEWER_FIELD, OPERATOR, SPACE, Bed
+from first_rebuild import first_rebuild
 from holds import Hold
 from kube import OUTCOME_S, READY_S, TOOLS, check, printed, run, until
 from members import PODS, host
+from processes import OURS, leader, operators, send_signal
 
 KIND = "clusterpublications.clickhouse.dpone.dev"
 WHOLE = ["EXCHANGE", "RENAME", "DROP"]
 ACCOUNT = f"system:serviceaccount:{OPERATOR}:publication-operator"
 SCHEDULER = f"system:serviceaccount:{SPACE}:scheduler"
-OURS = "app.kubernetes.io/name=publication-operator"
 
 
 class Publication:
@@ -63,24 +64,6 @@ class Publication:
             check("rows by pod", [members.sql(pod, f"SELECT count() FROM shop.{self.target}") for pod in PODS], ["5", "5"]),
             check("statements in the queue", members.entries(self.target), WHOLE),
         ]
-
-
-def operators(bed):
-    return bed.pods(OPERATOR, OURS)
-
-
-def leader(bed, after=None):
-    """Who holds the Lease, once it is another process than that: pod and an identity of each process."""
-    def holder():
-        lease = bed.get("lease", "publication-operator", "-n", OPERATOR)
-        identity = lease["spec"].get("holderIdentity") or ""
-        return identity if identity.partition("_")[0] in operators(bed) and identity != after else None
-    return until("an operator leads", holder)
-
-
-def send_signal(bed, namespace, pod, signal):
-    container = bed.get("pod", pod, "-n", namespace)["status"]["containerStatuses"][0]["containerID"].removeprefix("containerd://")
-    bed.where.on_node("ctr", "-n", "k8s.io", "tasks", "kill", "-s", signal, container)
 
 
 def evictable(bed):
@@ -361,4 +344,4 @@ def uninstalled(bed):
 
 # In this order; the last one ends the operator.
 CASES = (rights, published, commands_in_pod, compare_and_swap, token_found, member_moved, leader_killed, drained, upgraded,
-         password_changed, namespace_deleted, scheduled, uninstalled)
+         password_changed, namespace_deleted, scheduled, first_rebuild, uninstalled)

@@ -60,7 +60,7 @@ class Kubernetes:
     def helm(self, *command: str | Path) -> str:
         return run(TOOLS / "helm", *command, env=self.env)
 
-    def apply(self, *objects, options=()):
+    def apply(self, *objects: object, options: tuple[str, ...] = ()) -> None:
         self.kubectl("apply", "-f", "-", *options, text="\n---\n".join(json.dumps(o) for o in objects))
 
     def get(self, *what: str) -> Any:
@@ -72,7 +72,7 @@ class Kubernetes:
     def secret(self, namespace: str, name: str, **values: str) -> None:
         self.apply({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name, "namespace": namespace}, "stringData": values})
 
-    def pods(self, namespace, selector):
+    def pods(self, namespace: str, selector: str) -> dict[str, tuple[str, str | None]]:
         """UID and address by name, of those that are not ending."""
         found = self.get("pods", "-n", namespace, "-l", selector)["items"]
         return {pod["metadata"]["name"]: (pod["metadata"]["uid"], pod["status"].get("podIP")) for pod in found

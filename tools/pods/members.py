@@ -13,7 +13,7 @@ HTTP, KEEPER = (30123, 30124), "127.0.0.1:30181"
 SERVERS = ROOT / "target/pods-servers.json"
 
 
-def host(pod):
+def host(pod: str) -> str:
     return f"{pod}.ch.clickhouse.svc.cluster.local"
 
 
@@ -50,7 +50,7 @@ class Members:
             raise RuntimeError(f"{pod}: {query}: {response.status}: {text}")
         return text
 
-    def everywhere(self, query):
+    def everywhere(self, query: str) -> list[str]:
         """On each pod directly, so that it also works while the DDL queue is held."""
         return [self.sql(pod, query) for pod in PODS]
 
@@ -63,13 +63,13 @@ class Members:
                 raise
             self.sql(pod, "SYSTEM FLUSH LOGS")
 
-    def table(self, name, rows, start):
+    def table(self, name: str, rows: int, start: int) -> None:
         """On both replicas, with the same rows."""
         self.sql("ch-0", f"CREATE TABLE shop.{name} ON CLUSTER main (id UInt64, value String) ENGINE = ReplicatedMergeTree ORDER BY id")
         self.sql("ch-0", f"INSERT INTO shop.{name} SELECT number + {start}, toString(number) FROM numbers({rows})")
         self.everywhere(f"SYSTEM SYNC REPLICA shop.{name}")
 
-    def tables(self, target):
+    def tables(self, target: str) -> list[dict[str, str]]:
         """Per pod, name and UUID of everything that belongs to the target."""
         like = f"SELECT name, uuid FROM system.tables WHERE database = 'shop' AND startsWith(name, '{target}') ORDER BY name"
         return [dict(line.split("\t") for line in self.sql(pod, like).splitlines()) for pod in PODS]

@@ -67,6 +67,11 @@ impl MemberSpec {
         format!("{}:{} (replica {})", self.host, self.tcp_port, self.replica.trim_start_matches('r'))
     }
 
+    /// Writes a file such as `config.d/name.xml`. The server merges such files in the order of their names.
+    pub fn add_file(&self, path: &str, text: &str) -> Result<()> {
+        super::config::put(&self.dir.join(path), text)
+    }
+
     pub fn http(&self) -> SocketAddr {
         ports::loopback(self.http_port)
     }

@@ -23,7 +23,7 @@ pub async fn play(ui: &Terminal, env: &Environment) -> Result<()> {
     let writers = ui
         .step("create the view", start, |_| "shop.daily counts only the events from now on".to_owned())
         .await?;
-    run_as_author(ui, env, &["rebuild", "daily", "-n", "shop", "--backfill", "--yes"]).await?;
+    run_as_author(ui, env, &["backfill", "shop.daily", "-n", "shop", "--yes"]).await?;
 
     writers.acknowledged(4).await?;
     writers.stop().await?;

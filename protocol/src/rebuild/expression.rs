@@ -67,7 +67,7 @@ pub(super) fn objection(expression: &str, columns: &[Column]) -> Option<&'static
     names(expression).iter().any(is_virtual).then_some("it reads a virtual column")
 }
 
-fn reads_elsewhere(tokens: &[Token]) -> bool {
+pub(super) fn reads_elsewhere(tokens: &[Token]) -> bool {
     match tokens {
         [word, ..] if word.is_word("SELECT") => true,
         [word, Token::Symbol('('), ..] if word.is_word("file") => true,

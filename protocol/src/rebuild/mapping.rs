@@ -175,8 +175,9 @@ fn check_dropped(old: &Side, new: &Side, dropped: &[String]) -> Result<(), Findi
         added.flat_map(|it| reads(&it.default, &new.columns)).any(|it| it.name == name && it.is_ephemeral())
     };
     if let Some(name) = lost.iter().find(|name| !dropped.contains(name) && !feeds_a_default(name)) {
-        let message =
-            format!("candidate: it does not store column {name}; add the column, or list it in dropColumns");
+        let message = format!(
+            "candidate: it does not store column {name}; add the column, or list it in dropColumns (--drop-column)"
+        );
         return Err(Rule::Y1.blocks(ErrorCode::CandidateInvalid, message));
     }
     if let Some(name) = dropped.iter().find(|name| !lost.contains(name)) {

@@ -12,6 +12,7 @@ mod kafka;
 pub(crate) mod mapping;
 pub(crate) mod method;
 pub(crate) mod rebalance;
+pub(crate) mod redesign;
 pub(crate) mod side;
 pub(crate) mod sources;
 pub(crate) mod storage;
@@ -29,7 +30,7 @@ pub enum Risk {
     Deduplication,
     /// A writer's inserts would fail on the candidate's columns, or fill the wrong ones.
     ChangedColumns,
-    /// A backfill drops what only the target knows.
+    /// A backfill drops what only the target knows, or a new TTL deletes rows.
     LostHistory,
     /// While the shards of a rebalance switch, a query can count moved rows twice or not at all.
     MixedReads,

@@ -93,6 +93,19 @@ pub fn split_arguments(text: &str) -> Option<(Vec<String>, &str)> {
     Some((items.collect(), &text[bracket.end..]))
 }
 
+/// The text in parentheses. None if it would end them early, or not let them end.
+pub fn bracketed(text: &str) -> Option<String> {
+    // A final comment ends with its line.
+    ["", "\n"].into_iter().map(|end| format!("({text}{end})")).find(|whole| {
+        outer_parts(&format!("{whole} x")) == [0..whole.len(), whole.len() + 1..whole.len() + 2]
+    })
+}
+
+/// The content, if the text is one pair of parentheses.
+pub(crate) fn inside(text: &str) -> Option<&str> {
+    text.trim().strip_prefix('(')?.strip_suffix(')').filter(|content| bracketed(content).is_some())
+}
+
 fn lexemes(text: &str, author: Author) -> Vec<Lexeme> {
     let mut all = Vec::new();
     let mut rest = text.trim_start();
@@ -192,6 +205,15 @@ mod tests {
     use crate::sql::parse::fingerprint;
 
     // proves: A-4
+    #[test]
+    fn an_expression_stays_inside_its_brackets() {
+        assert_eq!(bracketed("a, f(')')").as_deref(), Some("(a, f(')'))"));
+        assert_eq!(bracketed("a -- why").as_deref(), Some("(a -- why\n)"));
+        for text in ["a) TTL (b", "f(a", "a)", "'a", "a) --"] {
+            assert_eq!(bracketed(text), None, "{text}");
+        }
+    }
+
     #[test]
     fn printed_text_keeps_the_tokens_of_stored_digests() {
         let tokens = tokenize(r"t.1.a_b - 1e-7 / `ä``b` 'it\'s'").unwrap();

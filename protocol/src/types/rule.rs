@@ -235,6 +235,8 @@ pub enum Rule {
     Y14,
     #[strum(serialize = "Y-15")]
     Y15,
+    #[strum(serialize = "Y-16")]
+    Y16,
 }
 
 impl Rule {

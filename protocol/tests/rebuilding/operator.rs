@@ -82,6 +82,7 @@ impl Objects {
             bytes_per_second: None,
             manual: false,
             only_compares: self.only_compares,
+            definition: None,
             variant: Variant::Plain,
         }
     }

@@ -232,6 +232,10 @@ impl RebuildPort for Ports {
         self
     }
 
+    async fn has_table_setting(&self, _: &str) -> bool {
+        false
+    }
+
     async fn output(&self, _: &ServerUuid, query: &str) -> Result<Vec<Column>, QueryError> {
         panic!("only a backfill describes {query}")
     }

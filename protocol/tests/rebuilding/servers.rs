@@ -169,6 +169,7 @@ impl Servers {
                 });
             }
             Statement::Flush(table) => panic!("only a rebalance flushes {table:?}"),
+            Statement::Create(_) | Statement::Drop(_) => panic!("the author owns the candidate"),
             Statement::Kill(query_id) => drop(self.copies.remove(query_id)),
         }
         LocalOutcome::Done

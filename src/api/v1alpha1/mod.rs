@@ -60,8 +60,9 @@ pub use publication_status::{
     ReplicaStatus, StatementStatus, WaitedForStatus,
 };
 pub(crate) use rebuild::{
-    Backfill, Cutover, REBUILD_FINALIZER, REBUILD_WRITERS_MAX, Rebalance, RebuildComparison, RebuildPhase,
-    RebuildRef, RebuildRisk, TableRebuild, TableRebuildSpec, TableRebuildStatus,
+    Backfill, Cutover, REBUILD_CHANGE_BYTES_MAX, REBUILD_CHANGES_MAX, REBUILD_FINALIZER, REBUILD_WRITERS_MAX,
+    Rebalance, RebuildComparison, RebuildDefinition, RebuildPhase, RebuildRef, RebuildRisk, TableRebuild,
+    TableRebuildSpec, TableRebuildStatus,
 };
 pub use references::Reference;
 pub use repair::{Recovery, RepairStatus};

@@ -3,7 +3,7 @@
 // Clippy compares the arguments of all printcolumn(...) lists with each other.
 #![allow(clippy::duplicated_attributes)]
 
-use super::{Check, ClusterRef, ErrorStatus, Outcome, Retain, rules};
+use super::{ApprovalPolicy, Check, ClusterRef, ErrorStatus, Outcome, Retain, rules};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use kube::{CustomResource, KubeSchema};
@@ -14,6 +14,8 @@ use std::collections::BTreeMap;
 /// The object stays until the tables have their settings back.
 pub(crate) const REBUILD_FINALIZER: &str = "clickhouse.dpone.dev/rebuild";
 pub(crate) const REBUILD_WRITERS_MAX: usize = 16;
+pub(crate) const REBUILD_CHANGES_MAX: usize = 64;
+pub(crate) const REBUILD_CHANGE_BYTES_MAX: usize = 1024;
 
 /// One rebuild. `suspend`, `cutover`, `maxPauseSeconds`, `maxBytesPerSecond`, `maxChunkRows`, `accept` and `backfill.keepPartitions` can be changed while it runs. Delete the object to cancel it.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, CustomResource, KubeSchema)]
@@ -41,12 +43,18 @@ pub(crate) const REBUILD_WRITERS_MAX: usize = 16;
 )]
 #[x_kube(validation = Rule::new(
     "self.clusterRef == oldSelf.clusterRef && self.database == oldSelf.database && self.target == oldSelf.target && \
-     self.candidate == oldSelf.candidate && [has(self.dropColumns), has(self.columns), has(self.checks), has(self.retain), has(self.backfill), has(self.rebalance)] == \
-     [has(oldSelf.dropColumns), has(oldSelf.columns), has(oldSelf.checks), has(oldSelf.retain), has(oldSelf.backfill), has(oldSelf.rebalance)]"
+     (!has(self.candidate) || !has(oldSelf.candidate) || self.candidate == oldSelf.candidate) && \
+     [has(self.candidate), has(self.definition), has(self.approval), has(self.dropColumns), has(self.columns), has(self.checks), has(self.retain), has(self.backfill), has(self.rebalance)] == \
+     [has(oldSelf.candidate), has(oldSelf.definition), has(oldSelf.approval), has(oldSelf.dropColumns), has(oldSelf.columns), has(oldSelf.checks), has(oldSelf.retain), has(oldSelf.backfill), has(oldSelf.rebalance)]"
 ).message(
     "spec: only suspend, cutover, maxPauseSeconds, maxBytesPerSecond, maxChunkRows, accept and backfill.keepPartitions can change: create a new TableRebuild for the rest"
 ))]
-#[x_kube(validation = Rule::new("self.candidate.startsWith(self.target + '__pub_')").field_path(".candidate").message(
+#[x_kube(validation = Rule::new(
+    "has(self.candidate) ? !has(self.definition) : has(self.definition) || has(self.backfill) || has(self.rebalance)"
+).field_path(".definition").message(
+    "definition: a rebuild needs exactly one new table (Y-16): give either definition, or a candidate that you have created"
+))]
+#[x_kube(validation = Rule::new("!has(self.candidate) || self.candidate.startsWith(self.target + '__pub_')").field_path(".candidate").message(
     "candidate: must begin with the target's name followed by '__pub_' (A-8): create the empty table as TARGET__pub_SUFFIX"
 ))]
 #[x_kube(validation = Rule::new("!has(self.retain) || self.retain.seconds > 0").field_path(".retain").message(
@@ -64,9 +72,17 @@ pub(crate) struct TableRebuildSpec {
     /// The table that takes the inserts. On shards, the local table.
     #[schemars(length(min = 1, max = 200))]
     pub target: String,
-    /// An empty table with the new definition, named `<target>__pub_<suffix>`. Columns are matched by name.
+    /// The new table, which the `rebuildUser` creates. What is left out stays as the target has it. A backfill or a rebalance needs none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[x_kube(validation = rules::immutable("definition", "create a new TableRebuild"))]
+    #[x_kube(validation = Rule::new("!has(self.sql) || !(has(self.orderBy) || has(self.partitionBy) || has(self.engine))").message(
+        "definition: sql describes the whole table: leave out orderBy, partitionBy and engine"
+    ))]
+    pub definition: Option<RebuildDefinition>,
+    /// Instead of `definition`: an empty table that you have created on every replica, named `<target>__pub_<suffix>`. Columns are matched by name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 200))]
-    pub candidate: String,
+    pub candidate: Option<String>,
     /// The columns of the target that the candidate lacks.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 256), inner(length(min = 1, max = 200)))]
@@ -114,10 +130,35 @@ pub(crate) struct TableRebuildSpec {
     #[schemars(length(max = 32))]
     #[x_kube(validation = rules::immutable("checks", "create a new TableRebuild"))]
     pub checks: Vec<Check>,
+    /// The schema has the description of the type.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[x_kube(validation = rules::immutable("approval", "create a new TableRebuild"))]
+    pub approval: Option<ApprovalPolicy>,
     /// How long the old table is kept. Defaults to `retain` of the access entry, or else to a day.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = rules::immutable("retain", "create a new TableRebuild"))]
     pub retain: Option<Retain>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct RebuildDefinition {
+    /// The sorting key, such as `(user_id, at)`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 4096))]
+    pub order_by: Option<String>,
+    /// The partition key, such as `toYYYYMM(at)`. `tuple()` stands for none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 4096))]
+    pub partition_by: Option<String>,
+    /// The engine, such as `ReplacingMergeTree(version)`. It is replicated if the target is, or if its name says so.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 4096))]
+    pub engine: Option<String>,
+    /// Instead of these three: one whole `CREATE TABLE`. Its table name and `ON CLUSTER` are ignored.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 65_536))]
+    pub sql: Option<String>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -151,7 +192,7 @@ pub(crate) enum Cutover {
 
 /// `LostInserts`: writers that get no error lose the rows of the pause. `RepeatedInserts`: a writer's retry may double rows.
 /// `Deduplication`: the new table merges or hides rows that the old one keeps apart. `ChangedColumns`: inserts of the last hour, or a view,
-/// would not fit the new columns. `LostHistory`: a backfill drops keys or lowers totals. `MixedReads`: while the shards of a rebalance
+/// would not fit the new columns. `LostHistory`: a backfill drops keys or lowers totals, or `definition` has a new or shorter TTL. `MixedReads`: while the shards of a rebalance
 /// switch, a query can count moved rows twice or not at all.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub(crate) enum RebuildRisk {
@@ -202,6 +243,14 @@ pub(crate) struct TableRebuildStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     pub publication: Option<String>,
+    /// The name of the new table until the switch, if the spec names no candidate.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 256))]
+    pub candidate: Option<String>,
+    /// How that table differs from the target, and the ALTER that would make the same change, if there is one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = REBUILD_CHANGES_MAX), inner(length(max = REBUILD_CHANGE_BYTES_MAX)))]
+    pub changes: Vec<String>,
     /// Rows that are in the candidate. A backfill counts the rows of its sources, once for each view.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rows_copied: Option<i64>,

@@ -23,6 +23,7 @@ use std::process::ExitCode;
 
 /// Arguments.
 #[derive(Debug, ClapArgs)]
+#[command(mut_args = At::optional)]
 pub struct Args {
     #[command(flatten)]
     at: At,
@@ -40,13 +41,19 @@ pub struct Args {
 /// Prints the report; the exit code says healthy (0), blocked (1), waiting (2), could not tell (3).
 pub(super) fn main(args: &Args) -> ExitCode {
     let told = block_on(async {
+        let at = args.at.completed(None).await?;
         if args.print_fix {
-            put(&fix::script(&args.at).await?)?;
+            put(&fix::script(&at).await?)?;
             return Ok(0);
         }
-        let report = judge::report(&gather::gather(&args.at, args.self_test).await);
-        tell(&report, args.output, screen::table)?;
-        Ok::<_, Failure>(report.verdict.exit_code())
+        examine(&at, args.self_test, args.output).await
     });
     told.map_or_else(|error| could_not_tell(&error), ExitCode::from)
+}
+
+/// Prints the report, and gives its exit code.
+pub(super) async fn examine(at: &At, self_test: bool, output: Format) -> Result<u8, Failure> {
+    let report = judge::report(&gather::gather(at, self_test).await);
+    tell(&report, output, screen::table)?;
+    Ok(report.verdict.exit_code())
 }

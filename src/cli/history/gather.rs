@@ -3,6 +3,7 @@
 use super::Which;
 use super::report::{History, Source};
 use crate::api::{ClusterRef, ExtendedPublication};
+use crate::cli::clusters;
 use crate::cli::inspect::{At, Cluster, Found, find};
 use crate::cli::submit::{Stop, note};
 use crate::cli::target::{Table, Wanted, qualified};
@@ -17,16 +18,24 @@ pub(super) async fn history(which: &Which) -> Result<History, Stop> {
     let wanted = Wanted { name: &which.target, database: which.database.as_deref(), cluster };
     objects.retain(|object| wanted.matches(&Table::of(object)));
     let published = wanted.only(objects.iter().map(|object| Table::of(object)).collect())?;
-    // The Keeper record can be read also if the namespace has no publication of the table.
-    let written = wanted.as_written().zip(wanted.cluster).filter(|_| which.live);
-    let written = written.map(|((database, target), cluster)| Table { cluster, database, target });
-    let table = published.or(written).ok_or_else(|| {
-        Stop::Refused(format!(
-            "namespace {namespace} has no ClusterPublication of {}. Choose the namespace with -n, \
-             or read the Keeper record with --live, --cluster and --database. To roll back a set, write set/NAME",
-            which.target
-        ))
-    })?;
+    let table = match (published, wanted.as_written()) {
+        (Some(table), _) => table,
+        // The Keeper record can be read also if the namespace has no publication of the table.
+        (None, Some((database, target))) if which.live => {
+            let cluster = match wanted.cluster {
+                Some(cluster) => cluster,
+                None => clusters::for_author(&client, &namespace, &database, Some(&target)).await?,
+            };
+            Table { cluster, database, target }
+        }
+        _ => {
+            return Err(Stop::Refused(format!(
+                "namespace {namespace} has no ClusterPublication of {}. Choose the namespace with -n, \
+                 or read the Keeper record of DATABASE.TABLE with --live. To roll back a set, write set/NAME",
+                which.target
+            )));
+        }
+    };
     let is_swapping = |it: &&ExtendedPublication| {
         it.holds_slot()
             && !it.is_finished()

@@ -17,12 +17,13 @@ use std::process::ExitCode;
 #[derive(Debug, ClapArgs)]
 #[group(skip)]
 struct Which {
-    /// The target, as TABLE or DATABASE.TABLE. `rollback` also takes set/NAME, for all tables of a PublicationSet.
+    /// The table. Its name alone is enough if it is unique. `rollback` also takes set/NAME, for all tables of a PublicationSet.
+    #[arg(value_name = "DATABASE.TABLE")]
     target: String,
-    /// Database of the target. Needed only if the namespace's publications do not tell.
+    /// Database of the table. Needed only if the name can mean several tables.
     #[arg(long, value_name = "NAME")]
     database: Option<String>,
-    /// The PublicationCluster. Needed only if the namespace's publications do not tell.
+    /// The PublicationCluster. Defaults to that of the table's earlier publications, or to the only one that the namespace may use.
     #[arg(long, value_name = "[NAMESPACE/]NAME", value_parser = submit::cluster)]
     cluster: Option<ClusterRef>,
     /// Read the Keeper record instead of the publications' status. Needs the PublicationCluster's Secret.

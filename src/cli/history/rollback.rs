@@ -3,14 +3,17 @@
 use super::unreachable::Verdicts;
 use super::{Which, gather};
 use crate::api::{ClusterPublication, Restore, Retain};
+use crate::cli::named;
 use crate::cli::printed::shell_word;
 use crate::cli::publish::{Connection, Place, adjust};
 use crate::cli::submit::{self, Options, Rows, Spec, Stop, Submission, duration, note};
 use crate::cli::target::Table;
+use crate::cluster_access::rebuild::variant;
 use crate::loader::{Adjustment, Reversal, Session, Target};
 use clap::Args as ClapArgs;
 use clap::builder::NonEmptyStringValueParser;
 use publication_protocol::identity::{CANDIDATE_INFIX, PARTITION_INFIX};
+use publication_protocol::unstable::rebuild::Variant;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -62,7 +65,7 @@ fn operation(text: &str) -> Result<String, String> {
 pub(in crate::cli) fn main(args: &Args) -> ExitCode {
     submit::run(async {
         let which = &args.which;
-        if let Some(set) = crate::cli::named::set_name(&which.target).filter(|_| which.database.is_none()) {
+        if let Some(set) = named::set_name(&which.target).filter(|_| which.database.is_none()) {
             if args.allow_unreachable {
                 let why = "the rollback of a set needs every replica; bring the replica back, or remove it (docs/operations/replicas.md)";
                 return Err(Stop::Refused(why.to_owned()));
@@ -71,8 +74,9 @@ pub(in crate::cli) fn main(args: &Args) -> ExitCode {
         }
         let history = gather::history(which).await?;
         let table = &history.table;
-        let options = args.options(table.cluster_ref(), table.database.clone());
-        let spec = Spec { retain: args.retain.map(Retain::of), ..rollback_of(table) };
+        let options = args.options();
+        let cluster_ref = Some(table.cluster_ref());
+        let spec = Spec { cluster_ref, retain: args.retain.map(Retain::of), ..rollback_of(table) };
         let asked = ["rollback", args.to.as_deref().unwrap_or_default()];
         let submission = Submission::new(&options, spec, &asked).await?;
         let verdicts = match args.allow_unreachable {
@@ -92,10 +96,9 @@ pub(in crate::cli) fn main(args: &Args) -> ExitCode {
                     .unless_interrupted(async { Ok(hidden(args, &submission, table, old).await) })
                     .await?;
                 if !args.hide_new_rows {
+                    let advice = submission.unless_interrupted(how_to_keep(&submission, table, old)).await?;
                     return Err(Stop::Refused(format!(
-                        "{hidden}.\nTo keep them, run `publication-operator rebuild {} -n {} --undo`. To roll back without them, pass --hide-new-rows",
-                        shell_word(&table.name()),
-                        submission.namespace()
+                        "{hidden}.\n{advice}. To roll back without them, pass --hide-new-rows"
                     )));
                 }
                 note(&format!("warning: {hidden}."));
@@ -197,11 +200,29 @@ async fn hidden(args: &Args, submission: &Submission<'_>, table: &Table, old: &s
     format!("{} was rebuilt, and a rollback hides the rows that were inserted since: {count}", table.name())
 }
 
+/// Says how to go back with the new rows, which depends on the kind of rebuild that has replaced `old`.
+async fn how_to_keep(submission: &Submission<'_>, table: &Table, old: &str) -> Result<String, Stop> {
+    let rebuilds = named::rebuilds(submission.client(), Some(submission.namespace())).await?;
+    let rebuild = rebuilds
+        .iter()
+        .find(|it| it.status.iter().any(|status| status.retained_table.as_deref() == Some(old)));
+    let which = format!("{} -n {}", shell_word(&table.name()), submission.namespace());
+    let undo = format!("run `publication-operator rebuild {which} --undo`");
+    Ok(match rebuild.map(|it| variant(&it.spec)) {
+        Some(Variant::Plain) => format!("To keep them, {undo}"),
+        Some(Variant::Backfill(_)) => {
+            format!("To keep them, restore the views, and run `publication-operator backfill {which}`")
+        }
+        Some(Variant::Rebalance(_)) => format!(
+            "To keep them, restore the sharding key or the weights, and run `publication-operator rebalance {which} --accept MixedReads`"
+        ),
+        _ => format!("To keep them and take back only a change of the definition, {undo}"),
+    })
+}
+
 impl Args {
-    pub(super) fn options(&self, cluster: crate::api::ClusterRef, database: String) -> Options {
+    pub(super) fn options(&self) -> Options {
         Options {
-            cluster,
-            database,
             namespace: self.which.namespace.clone(),
             output: self.which.output,
             invocation_id: self.invocation_id.clone(),

@@ -31,9 +31,10 @@ pub(super) async fn rollback(args: &Args, name: &str) -> Result<u8, Stop> {
         .text(&set.uid().unwrap_or_default())
         .maybe(args.invocation_id.as_deref());
     let prefix: String = name.chars().take(NAME_PREFIX_MAX).collect();
-    let mut options = args.options(set.spec.cluster_ref.clone(), String::new());
+    let mut options = args.options();
     options.name = Some(format!("{}-back-{}", prefix.trim_end_matches(['-', '.']), run.digest().short()));
-    let spec = Spec { retain: args.retain.map(Retain::of), ..Spec::default() };
+    let cluster_ref = Some(set.spec.cluster_ref.clone());
+    let spec = Spec { cluster_ref, retain: args.retain.map(Retain::of), ..Spec::default() };
     let submission = Submission::<ExtendedSet>::new(&options, spec, &["rollback", name]).await?;
     if let Some(earlier) = submission.earlier().await? {
         return submission.follow(&earlier).await;

@@ -30,9 +30,9 @@ pub(super) fn choose<'a>(
         match clusters.iter().find(|cluster| cluster.name == name) {
             Some(cluster) if rank(cluster).is_some() => return Ok(cluster),
             Some(_) => format!(
-                "--cluster-name: this server is not a member of {name}; pass one that is with --endpoint"
+                "--clickhouse-cluster: this server is not a member of {name}; pass one that is with --url"
             ),
-            None => format!("--cluster-name: this server has no cluster {name}"),
+            None => format!("--clickhouse-cluster: this server has no cluster {name}"),
         }
     } else {
         let best = clusters.iter().filter_map(rank).min();
@@ -41,7 +41,7 @@ pub(super) fn choose<'a>(
         match likely.as_slice() {
             [only] => return Ok(only),
             [] => "this server is a member of no cluster; list it in remote_servers, under a host name that it recognizes as its own".to_owned(),
-            _ => "this server is a member of several clusters; choose one with --cluster-name".to_owned(),
+            _ => "this server is a member of several clusters; choose one with --clickhouse-cluster".to_owned(),
         }
     };
     let mut lines: Vec<String> = clusters.iter().take(LISTED_MAX).map(listed).collect();

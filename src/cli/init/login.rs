@@ -97,9 +97,9 @@ fn read(option: &str, file: &Path) -> Result<Vec<u8>, String> {
 
 /// The administrator's credentials.
 pub(super) struct Login {
-    user: String,
-    password: String,
-    tls: TlsMaterial,
+    pub(super) user: String,
+    pub(super) password: String,
+    pub(super) tls: TlsMaterial,
 }
 
 impl Login {
@@ -112,7 +112,7 @@ impl Login {
             _ => None,
         };
         Ok(Self {
-            user: super::clickhouse_name(&args.user).map_err(|why| format!("--user: {why}"))?,
+            user: super::clickhouse_name(&args.user).map_err(|why| format!("--clickhouse-user: {why}"))?,
             password: password("--password-file", args.password_file.as_deref(), "CLICKHOUSE_PASSWORD")?,
             tls: TlsMaterial {
                 ca_pem: args.ca_file.as_deref().map(|file| read("--ca-file", file)).transpose()?,
@@ -145,10 +145,12 @@ impl Login {
         let user = &self.user;
         let why = match failure {
             ReadFailure::Credentials => format!(
-                "ClickHouse refused the user {user} or its password; check --user, and CLICKHOUSE_PASSWORD or --password-file"
+                "ClickHouse refused the user {user} or its password; check --clickhouse-user, and CLICKHOUSE_PASSWORD or --password-file"
             ),
             ReadFailure::AccessDenied => {
-                format!("the user {user} may not read the system tables; pass an administrator with --user")
+                format!(
+                    "the user {user} may not read the system tables; pass an administrator with --clickhouse-user"
+                )
             }
             ReadFailure::NoAnswer(Silence::Certificate) => {
                 "its certificate is not trusted, or is for another host; check --ca-file and the host name"

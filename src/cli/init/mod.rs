@@ -1,6 +1,7 @@
-//! `publication-operator init`: reads a ClickHouse cluster and prints what the operator needs for it. It asks no API server
-//! and writes nothing.
+//! `publication-operator init`: reads a ClickHouse cluster and prints what the operator needs for it. Without `--apply` it
+//! asks no API server and writes nothing.
 
+mod apply;
 mod choice;
 mod login;
 mod members;
@@ -9,6 +10,7 @@ mod setup;
 
 pub(super) use render::create_user;
 
+use super::access::Access;
 use super::output::{could_not_tell, put};
 use super::{Failure, USAGE, block_on};
 use clap::{Args as ClapArgs, ValueHint};
@@ -19,18 +21,18 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 const LOGIN: &str = "Reading ClickHouse";
-const OUTPUT: &str = "What is printed";
+const OUTPUT: &str = "What is printed or created";
 
 /// Arguments.
 #[derive(Debug, ClapArgs)]
 pub(super) struct Args {
     /// HTTP interface of any server of the cluster, as https://HOST:PORT.
-    #[arg(long, value_name = "URL", help_heading = LOGIN)]
+    #[arg(long = "url", alias = "endpoint", value_name = "URL", help_heading = LOGIN)]
     endpoint: String,
-    /// ClickHouse administrator to read as. The password comes from CLICKHOUSE_PASSWORD or --password-file.
-    #[arg(long, env = "CLICKHOUSE_USER", hide_env_values = true, default_value = "default", help_heading = LOGIN)]
+    /// ClickHouse administrator. The password comes from CLICKHOUSE_PASSWORD or --password-file.
+    #[arg(long = "clickhouse-user", alias = "user", env = "CLICKHOUSE_USER", hide_env_values = true, default_value = "default", help_heading = LOGIN)]
     user: String,
-    /// File with the password of --user.
+    /// File with the password of --clickhouse-user.
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = LOGIN)]
     password_file: Option<PathBuf>,
     /// PEM certificates of the CA that signed the servers' certificates. No other CA is trusted then.
@@ -43,7 +45,7 @@ pub(super) struct Args {
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, requires = "client_cert", help_heading = LOGIN)]
     client_key: Option<PathBuf>,
     /// Cluster in system.clusters. Needed only if there are several to choose from.
-    #[arg(long, value_name = "NAME", value_parser = clickhouse_name, help_heading = LOGIN)]
+    #[arg(long = "clickhouse-cluster", alias = "cluster-name", value_name = "NAME", value_parser = clickhouse_name, help_heading = LOGIN)]
     cluster_name: Option<String>,
     /// Domain to append to host names that have none, such as clickhouse.svc.
     #[arg(long, value_parser = object_name, help_heading = LOGIN)]
@@ -51,12 +53,21 @@ pub(super) struct Args {
     /// URL of one server, to use instead of the derived one. Repeatable.
     #[arg(long = "member", value_name = "URL", help_heading = LOGIN)]
     members: Vec<String>,
+    /// Show a plan and ask, then create the users, grants, Secrets and PublicationCluster. It can be repeated.
+    #[arg(long, group = "with_sql", help_heading = OUTPUT)]
+    apply: bool,
+    /// With --apply, do not ask.
+    #[arg(long, requires = "apply", help_heading = OUTPUT)]
+    yes: bool,
     /// Print only the SQL. The new user's password comes from PUBLISHER_PASSWORD or --publisher-password-file.
-    #[arg(long, help_heading = OUTPUT)]
+    #[arg(long, group = "with_sql", help_heading = OUTPUT)]
     sql: bool,
-    /// With --sql, also grant what publications of partitions need.
-    #[arg(long, requires = "sql", help_heading = OUTPUT)]
+    /// With --apply or --sql, also grant what publications of partitions need.
+    #[arg(long, requires = "with_sql", help_heading = OUTPUT)]
     partitions: bool,
+    /// Add what rebuilds, backfills and rebalances need. With --sql, their user's password comes from REBUILDER_PASSWORD.
+    #[arg(long, help_heading = OUTPUT)]
+    rebuilds: bool,
     /// With --sql-requests, also give the authors' role what dbt needs.
     #[arg(long, requires = "sql_requests", help_heading = OUTPUT)]
     dbt: bool,
@@ -66,7 +77,7 @@ pub(super) struct Args {
     /// Name of the PublicationCluster.
     #[arg(long, default_value = "clickhouse", value_parser = object_name, help_heading = OUTPUT)]
     name: String,
-    /// Namespace of the PublicationCluster. By default the manifest names none.
+    /// Namespace of the PublicationCluster. By default the manifest names none, and --apply uses that of the context.
     #[arg(short, long, help_heading = OUTPUT)]
     namespace: Option<String>,
     /// Database that authors may publish to. Repeatable. Defaults to all that exist.
@@ -85,14 +96,42 @@ pub(super) struct Args {
     #[arg(long, value_name = "USER", default_value = "publisher", value_parser = clickhouse_name, help_heading = OUTPUT)]
     publisher: String,
     /// File with the password of --publisher.
-    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, requires = "sql", help_heading = OUTPUT)]
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, requires = "sql", conflicts_with = "apply", help_heading = OUTPUT)]
     publisher_password_file: Option<PathBuf>,
     /// Name of the Secret with that user's login.
     #[arg(long, value_name = "NAME", default_value = "ch-publisher", value_parser = object_name, help_heading = OUTPUT)]
     secret: String,
+    /// ClickHouse user to create for --rebuilds.
+    #[arg(long, value_name = "USER", default_value = "rebuilder", value_parser = clickhouse_name, requires = "rebuilds", help_heading = OUTPUT)]
+    rebuilder: String,
+    /// Name of the Secret with that user's login.
+    #[arg(long, value_name = "NAME", default_value = "ch-rebuilder", value_parser = object_name, requires = "rebuilds", help_heading = OUTPUT)]
+    rebuilder_secret: String,
+    #[command(flatten)]
+    access: Access,
+}
+
+/// A ClickHouse user that the operator logs in as.
+struct Account<'a> {
+    user: &'a str,
+    secret: &'a str,
+    /// The option that names the user.
+    option: &'static str,
+    /// The variable that has its password in printed commands.
+    variable: &'static str,
 }
 
 impl Args {
+    /// The operator's own user comes first.
+    fn accounts(&self) -> Vec<Account<'_>> {
+        let account = |user, secret, option, variable| Account { user, secret, option, variable };
+        let mut all = vec![account(&self.publisher, &self.secret, "--publisher", "PUBLISHER_PASSWORD")];
+        if self.rebuilds {
+            all.push(account(&self.rebuilder, &self.rebuilder_secret, "--rebuilder", "REBUILDER_PASSWORD"));
+        }
+        all
+    }
+
     /// The table and namespace of `sqlRequests`.
     fn requests(&self) -> Option<(&str, String)> {
         let namespace = self.authors.first().cloned().or(super::access::stated(self.namespace.as_ref()));
@@ -133,8 +172,8 @@ struct Given {
     login: Login,
     endpoint: Address,
     members: Vec<Address>,
-    /// With `--sql`.
-    new_password: Option<String>,
+    /// With `--sql`, there is one for each account.
+    new_passwords: Vec<String>,
 }
 
 fn given(args: &Args) -> Result<Given, String> {
@@ -146,26 +185,40 @@ fn given(args: &Args) -> Result<Given, String> {
             "--sql-requests: name the namespace of the publications with --allow-namespace".to_owned()
         );
     }
-    let endpoint = Address::parse("--endpoint", &args.endpoint)?;
+    let endpoint = Address::parse("--url", &args.endpoint)?;
     let members: Vec<Address> =
         args.members.iter().map(|url| Address::parse("--member", url)).collect::<Result<_, _>>()?;
     if members.iter().any(|member| member.tls != endpoint.tls) {
-        return Err("--member: use the same scheme as --endpoint".to_owned());
+        return Err("--member: use the same scheme as --url".to_owned());
     }
     if !endpoint.tls && (args.ca_file.is_some() || args.client_cert.is_some()) {
-        return Err("--endpoint: use https:// with --ca-file or --client-cert".to_owned());
+        return Err("--url: use https:// with --ca-file or --client-cert".to_owned());
     }
-    let new_password = args.sql.then(|| {
-        let found = password(
-            "--publisher-password-file",
-            args.publisher_password_file.as_deref(),
-            "PUBLISHER_PASSWORD",
-        )?;
-        let missing =
-            "--sql needs the new user's password; set PUBLISHER_PASSWORD or pass --publisher-password-file";
-        if found.is_empty() { Err(missing.to_owned()) } else { Ok(found) }
-    });
-    Ok(Given { login: Login::of(args)?, endpoint, members, new_password: new_password.transpose()? })
+    if args.rebuilds && (args.rebuilder == args.publisher || args.rebuilder_secret == args.secret) {
+        return Err("--rebuilder, --rebuilder-secret: rebuilds run the authors' expressions, so name another user and Secret than the operator's".to_owned());
+    }
+    if args.apply && [&args.user, &args.publisher, &args.rebuilder].iter().any(|user| user.contains(':')) {
+        return Err("--apply: the name of a ClickHouse user must not contain a colon".to_owned());
+    }
+    let login = Login::of(args)?;
+    let new_passwords = if args.sql { new_passwords(args)? } else { Vec::new() };
+    Ok(Given { login, endpoint, members, new_passwords })
+}
+
+fn new_passwords(args: &Args) -> Result<Vec<String>, String> {
+    let required =
+        |found: String, missing: &str| if found.is_empty() { Err(missing.to_owned()) } else { Ok(found) };
+    let mut all = vec![required(
+        password("--publisher-password-file", args.publisher_password_file.as_deref(), "PUBLISHER_PASSWORD")?,
+        "--sql needs the new user's password; set PUBLISHER_PASSWORD or pass --publisher-password-file",
+    )?];
+    if args.rebuilds {
+        all.push(required(
+            password("--rebuilds", None, "REBUILDER_PASSWORD")?,
+            "--sql with --rebuilds needs a password for the second user; set REBUILDER_PASSWORD",
+        )?);
+    }
+    Ok(all)
 }
 
 /// Prints the manifest or the SQL. Notes are comments in it, and go to standard error too if it is redirected.
@@ -178,11 +231,12 @@ pub(super) fn main(args: &Args) -> ExitCode {
         }
     };
     let told = block_on(async {
-        let setup = setup::gather(args, &given).await?;
-        put(&match &given.new_password {
-            Some(password) => render::sql(&setup, password),
-            None => render::manifest(&setup),
-        })?;
+        let survey = setup::survey(&given).await?;
+        if args.apply {
+            return apply::run(args, &given, &survey).await;
+        }
+        let setup = setup::gather(args, &given, &survey).await?;
+        put(&if args.sql { render::sql(&setup, &given.new_passwords) } else { render::manifest(&setup) })?;
         if !std::io::stdout().is_terminal() {
             eprint!("{}", render::notes("", &setup));
         }

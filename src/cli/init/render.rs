@@ -1,5 +1,6 @@
 //! The two outputs of `init`: a manifest and an SQL script. Everything else in them is a comment.
 
+use super::Account;
 use super::choice::size;
 use super::setup::Setup;
 use crate::cli::output::{screen, wrapped};
@@ -17,7 +18,7 @@ const WIDTH: usize = 110;
 pub(super) fn manifest(setup: &Setup<'_>) -> String {
     let Setup { args, cluster, .. } = setup;
     let head = format!("The ClickHouse cluster {}: {}.", cluster.name, size(cluster));
-    let sql = statements(setup, None).join("\n");
+    let sql = statements(setup, &[]).join("\n");
     let mut steps = vec![
         format!("1. Run this SQL on one server. `init --sql` prints it with the password's hash.\n\n{sql}"),
         format!("2. Store the login, then apply this file.\n\n{}", as_typed(&commands(setup).join("\n"))),
@@ -83,6 +84,9 @@ fn spec(setup: &Setup<'_>) -> Vec<String> {
             names.join(", ")
         ));
     }
+    if args.rebuilds {
+        lines.push(format!("    rebuildUser: {{secretRef: {{name: {}}}}}", quoted(&args.rebuilder_secret)));
+    }
     if let Some((table, namespace)) = args.requests() {
         lines.push(format!(
             "    sqlRequests: {{table: {}, namespace: {}}}",
@@ -103,18 +107,28 @@ fn spec(setup: &Setup<'_>) -> Vec<String> {
     lines
 }
 
-/// The commands that create what the manifest refers to.
-fn commands(setup: &Setup<'_>) -> Vec<String> {
-    let (args, secret) = (setup.args, &setup.args.secret);
-    let create = match &setup.namespace {
+fn kubectl_create(setup: &Setup<'_>) -> String {
+    match &setup.namespace {
         Some(namespace) => format!("kubectl -n {namespace} create"),
         None => "kubectl create".to_owned(),
-    };
+    }
+}
+
+/// The command that stores a login.
+pub(super) fn create_secret(setup: &Setup<'_>, account: &Account<'_>) -> String {
+    let Account { user, secret, variable, .. } = account;
+    format!(
+        "{} secret generic {secret} --from-literal=username={} --from-literal=password=\"${variable}\"",
+        kubectl_create(setup),
+        word(user)
+    )
+}
+
+/// The commands that create what the manifest refers to.
+fn commands(setup: &Setup<'_>) -> Vec<String> {
+    let (args, secret, create) = (setup.args, &setup.args.secret, kubectl_create(setup));
     let path = |file: &std::path::Path| word(&file.to_string_lossy());
-    let mut commands = vec![format!(
-        "{create} secret generic {secret} --from-literal=username={} --from-literal=password=\"$PUBLISHER_PASSWORD\"",
-        word(&args.publisher)
-    )];
+    let mut commands: Vec<String> = args.accounts().iter().map(|it| create_secret(setup, it)).collect();
     if let Some(file) = &args.ca_file {
         commands.push(format!("{create} configmap {secret}-ca --from-file=ca.crt={}", path(file)));
     }
@@ -124,11 +138,19 @@ fn commands(setup: &Setup<'_>) -> Vec<String> {
     commands
 }
 
+fn hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat()
+}
+
+/// 256 random bits, for a password or a salt.
+pub(super) fn random_text() -> String {
+    hex(&System.random().0)
+}
+
 /// It has a salted hash of the password, because the DDL queue keeps the text of an ON CLUSTER statement.
 pub(in crate::cli) fn create_user(user: &str, on_cluster: &str, password: Option<&str>) -> String {
-    let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat();
     let (hash, salt) = password.map_or(("<hash>".to_owned(), "<salt>".to_owned()), |password| {
-        let salt = hex(&System.random().0);
+        let salt = random_text();
         (hex(&Sha256::digest(format!("{password}{salt}"))), salt)
     });
     let (user, hash, salt) = (identifier(user), literal(&hash), literal(&salt));
@@ -136,37 +158,47 @@ pub(in crate::cli) fn create_user(user: &str, on_cluster: &str, password: Option
 }
 
 /// The script.
-pub(super) fn sql(setup: &Setup<'_>, password: &str) -> String {
-    let statements = statements(setup, Some(password));
+pub(super) fn sql(setup: &Setup<'_>, passwords: &[String]) -> String {
+    let statements = statements(setup, passwords);
     let head =
         "Run this on one server. It can be repeated, and does not change the password of an existing user.";
     format!("{}{}{}\n", notes("-- ", setup), comment("-- ", head), statements.join("\n"))
 }
 
-/// One line each.
-fn statements(setup: &Setup<'_>, password: Option<&str>) -> Vec<String> {
+/// One line each. The passwords are those of the accounts, and without them the hashes are placeholders.
+pub(super) fn statements(setup: &Setup<'_>, passwords: &[String]) -> Vec<String> {
     let on = format!(" ON CLUSTER {}", identifier(&setup.cluster.name));
     let database =
         |name: &String| format!("CREATE DATABASE IF NOT EXISTS {}{on} ENGINE = Atomic;", identifier(name));
     let mut statements: Vec<String> = setup.new_databases.iter().map(database).collect();
     let on = if setup.users_replicated { "" } else { &on };
+    for (at, account) in setup.args.accounts().iter().enumerate() {
+        statements.push(create_user(account.user, on, passwords.get(at).map(String::as_str)) + ";");
+    }
+    statements.extend(all_grants(setup).iter().map(|grant| match grant.sql.strip_prefix("GRANT") {
+        Some(rest) => format!("GRANT{on}{rest};"),
+        None => format!("{}{on};", grant.sql),
+    }));
+    statements
+}
+
+/// The statements for one server that give the users and the authors' role their rights.
+pub(super) fn all_grants(setup: &Setup<'_>) -> Vec<grants::Statement> {
     let user = &setup.args.publisher;
-    statements.push(create_user(user, on, password) + ";");
     let mut grants = grants::report(String::new(), &setup.object, user.clone()).statements;
     grants.extend(grants::for_following(user));
     if setup.args.partitions {
         grants.extend(grants::for_partitions(&setup.object, user));
+    }
+    if setup.args.rebuilds {
+        grants.extend(grants::for_rebuilds(&setup.object, &setup.args.rebuilder, user));
     }
     for (entry, table) in setup.object.spec.access.iter().zip(&setup.args.sql_requests) {
         let table = TableName { database: setup.control_database.clone(), table: table.clone() };
         grants.extend(request_grants::of(entry, &table, user, setup.args.dbt));
     }
     grants::drop_repeated_engines(&mut grants);
-    statements.extend(grants.iter().map(|grant| match grant.sql.strip_prefix("GRANT") {
-        Some(rest) => format!("GRANT{on}{rest};"),
-        None => format!("{}{on};", grant.sql),
-    }));
-    statements
+    grants
 }
 
 /// Each note as a paragraph, with this mark before every line.
@@ -178,7 +210,7 @@ pub(super) fn notes(mark: &str, setup: &Setup<'_>) -> String {
 }
 
 /// Wraps the first paragraph and indents the rest. No character of a name can end the comment.
-fn comment(mark: &str, text: &str) -> String {
+pub(super) fn comment(mark: &str, text: &str) -> String {
     let (words, verbatim) = text.split_once("\n\n").unwrap_or((text, ""));
     let lines: Vec<String> = verbatim.lines().map(|line| format!("{mark}    {line}\n")).collect();
     screen(&(wrapped(mark, words, WIDTH) + &lines.concat()))

@@ -43,10 +43,16 @@ pub(super) struct Setup<'a> {
     pub(super) notes: Vec<(Level, String)>,
 }
 
-pub(super) async fn gather<'a>(args: &'a Args, given: &Given) -> Result<Setup<'a>, String> {
+/// Reads the server of `--url`.
+pub(super) async fn survey(given: &Given) -> Result<Survey, String> {
     let connection = given.login.connect(&given.endpoint, "", "")?;
     let surveyor = Surveyor { connection: &connection, endpoint: &given.endpoint.endpoint };
-    let survey = surveyor.survey().await.map_err(|why| given.login.unanswered(&given.endpoint, why))?;
+    surveyor.survey().await.map_err(|why| given.login.unanswered(&given.endpoint, why))
+}
+
+pub(super) async fn gather<'a>(args: &'a Args, given: &Given, survey: &Survey) -> Result<Setup<'a>, String> {
+    let connection = given.login.connect(&given.endpoint, "", "")?;
+    let surveyor = Surveyor { connection: &connection, endpoint: &given.endpoint.endpoint };
     let cluster = choose(&survey.clusters, args.cluster_name.as_deref())?;
     if cluster.rows.len() > MEMBERS_MAX {
         return Err(format!(
@@ -61,7 +67,7 @@ pub(super) async fn gather<'a>(args: &'a Args, given: &Given) -> Result<Setup<'a
     let first = search.ask(&given.endpoint).await?.ok();
     let control_database = control_database(args, first.as_ref())?;
     let members = Search { control_database: &control_database, ..search }.members().await?;
-    let databases = databases(args, &survey, &control_database)?;
+    let databases = databases(args, survey, &control_database)?;
     let missing = databases.iter().filter(|name| !survey.databases.contains(name));
     let access: Vec<_> = databases.iter().map(|name| json!({ "name": name })).collect();
     let spec = json!({
@@ -85,7 +91,7 @@ pub(super) async fn gather<'a>(args: &'a Args, given: &Given) -> Result<Setup<'a
         notes: Vec::new(),
     };
     setup.judge_members();
-    setup.judge_settings(&survey);
+    setup.judge_settings(survey);
     setup.notes.sort_by_key(|(level, _)| *level);
     Ok(setup)
 }
@@ -143,8 +149,9 @@ impl Setup<'_> {
             match &member.server {
                 Ok(server) => servers.push(server.clone()),
                 Err(why) => {
+                    let first = if self.args.apply { "" } else { "apply the manifest and " };
                     let note = format!(
-                        "The endpoint of {} is not verified. {why}. If only pods can reach it, apply the manifest and the operator will verify it.",
+                        "The endpoint of {} is not verified. {why}. If only pods can reach it, {first}the operator will verify it.",
                         row_name(&self.cluster.rows, &member.row)
                     );
                     self.notes.push((Level::Unknown, note));
@@ -191,6 +198,11 @@ impl Setup<'_> {
             let note = "internal_replication is off, and the manifest accepts that. An INSERT through a Distributed table then writes each row to every replica, which can duplicate rows. Load candidates into the local tables.";
             self.notes.push((Level::Warn, note.to_owned()));
         }
+        if self.internal_replication_off && self.args.rebuilds {
+            let note =
+                "A rebalance needs internal_replication. Turn it on in remote_servers before you start one.";
+            self.notes.push((Level::Warn, note.to_owned()));
+        }
         if let Some(table) = &self.args.sql_requests {
             let note = format!(
                 "Grant the role {} to each author. Turn on table_engines_require_grant on every server, or an author who learns the Keeper path of a request table or of the control table can write to it.",
@@ -198,7 +210,8 @@ impl Setup<'_> {
             );
             self.notes.push((Level::Warn, note));
         }
-        if self.args.databases.is_empty() {
+        // The plan of `--apply` lists the databases.
+        if self.args.databases.is_empty() && !self.args.apply {
             let note = "Authors may replace tables in every database that exists now. Pass --database to allow fewer.";
             self.notes.push((Level::Warn, note.to_owned()));
         }

@@ -11,13 +11,18 @@ use kube::{Api, Client, ResourceExt};
 use publication_protocol::adjudicate::{
     ClusterAfresh, ClusterName, Ports, SlotName, look_at_cluster, look_extended,
 };
+use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::Memory;
 use publication_protocol::finding::Finding;
 use publication_protocol::identity::RootId;
 use publication_protocol::ports::{Catalog, MembersAnswer, MembersAsk, Scope};
 use publication_protocol::record::{Extension, Slot};
+use publication_protocol::rule::Rule;
 use publication_protocol::verdict::Afresh;
 use std::sync::Arc;
+
+/// The operator may write the record while we read the replicas.
+const LOOKS_MAX: usize = 3;
 
 /// A PublicationCluster and a connection to its members.
 pub(in crate::cli) struct Cluster {
@@ -78,7 +83,16 @@ impl Cluster {
 
     /// Everything that a verdict rests on. None if there is no record.
     pub(in crate::cli) async fn look(&self, slot: &SlotName) -> Result<Option<(Afresh, Extension)>, Finding> {
-        look_extended(slot, deadlines(&self.object), &mut Memory::default(), &self.ports().lend()).await
+        let look = async || {
+            look_extended(slot, deadlines(&self.object), &mut Memory::default(), &self.ports().lend()).await
+        };
+        for _ in 1..LOOKS_MAX {
+            match look().await {
+                Err(finding) if finding.code == ErrorCode::CasConflict || finding.is_about(Rule::C13) => {}
+                seen => return seen.map_err(as_final),
+            }
+        }
+        look().await.map_err(as_final)
     }
 
     /// The record alone, from any replica.
@@ -98,7 +112,7 @@ impl Cluster {
             declared_internal_replication: spec.declare.internal_replication,
         };
         let owned = self.ports();
-        look_at_cluster(name, &owned.lend()).await.map_err(|f| told(&f))
+        look_at_cluster(name, &owned.lend()).await.map_err(|f| told(&as_final(f)))
     }
 
     pub(in crate::cli) fn root(&self) -> Result<RootId, Failure> {
@@ -155,6 +169,12 @@ pub(in crate::cli) async fn find(
         count_of: None,
     };
     Ok((Found::NoSlot(cluster.catalog().members(&ask).await), Extension::default()))
+}
+
+/// Findings are worded for the operator, which tries again by itself. A command ends instead.
+fn as_final(mut finding: Finding) -> Finding {
+    finding.message = finding.message.replace("; retrying", "; run the command again");
+    finding
 }
 
 fn told(finding: &Finding) -> Failure {

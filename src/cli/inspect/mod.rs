@@ -10,8 +10,9 @@ pub(super) use gather::{Cluster, find};
 
 use super::access::{Access, stated};
 use super::output::{Format, could_not_tell, tell};
-use crate::cli::block_on;
-use clap::Args as ClapArgs;
+use super::target::TableArgs;
+use super::{block_on, clusters, usage_error};
+use clap::{Arg, Args as ClapArgs};
 use report::Report;
 use std::process::ExitCode;
 
@@ -21,7 +22,7 @@ pub struct At {
     /// The PublicationCluster. A NAMESPACE here counts instead of --namespace.
     #[arg(long, value_name = "[NAMESPACE/]NAME")]
     pub(super) cluster: String,
-    /// Namespace of the PublicationCluster. Defaults to the namespace of the kubeconfig context.
+    /// Namespace of the PublicationCluster. With --cluster NAME, it defaults to that of the kubeconfig context.
     #[arg(short, long)]
     pub(super) namespace: Option<String>,
     #[command(flatten)]
@@ -29,6 +30,25 @@ pub struct At {
 }
 
 impl At {
+    /// Makes `--cluster` optional in a command that calls [`Self::completed`].
+    pub(super) fn optional(arg: Arg) -> Arg {
+        if arg.get_id() != "cluster" {
+            return arg;
+        }
+        let help = "The PublicationCluster. Needed only if several fit. A NAMESPACE here counts instead of --namespace";
+        arg.required(false).default_value("").hide_default_value(true).help(help)
+    }
+
+    /// Finds the cluster if the command line names none.
+    pub(super) async fn completed(&self, database: Option<&str>) -> Result<Self, Failure> {
+        let mut at = self.clone();
+        if at.cluster.is_empty() {
+            let (client, _) = at.access.connect(None).await?;
+            at.cluster = clusters::for_platform(&client, self.home().as_deref(), database).await?;
+        }
+        Ok(at)
+    }
+
     pub(super) fn name(&self) -> &str {
         self.cluster.split_once('/').map_or(&self.cluster, |(_, name)| name)
     }
@@ -42,15 +62,12 @@ impl At {
 
 /// Arguments.
 #[derive(Debug, ClapArgs)]
+#[command(mut_args = At::optional)]
 pub struct Args {
     #[command(flatten)]
     at: At,
-    /// Database of the target table.
-    #[arg(long)]
-    database: String,
-    /// Name of the target table.
-    #[arg(long)]
-    target: String,
+    #[command(flatten)]
+    table: TableArgs,
     /// Output format.
     #[arg(short, long, value_enum, default_value_t)]
     output: Format,
@@ -61,15 +78,19 @@ pub(super) type Failure = Box<dyn std::error::Error>;
 
 /// Prints the report.
 pub(super) fn main(args: &Args) -> ExitCode {
+    let (database, target) = match args.table.names() {
+        Ok(names) => names,
+        Err(why) => return usage_error(&why),
+    };
     let told = block_on(async {
-        let report = report(args).await?;
+        let report = report(&args.at, &database, &target).await?;
         tell(&report, args.output, screen::table)
     });
     told.map_or_else(|error| could_not_tell(&error), |()| ExitCode::SUCCESS)
 }
 
-async fn report(args: &Args) -> Result<Report, Failure> {
-    let cluster = Cluster::open(&args.at).await?;
-    let (found, extension) = find(&cluster, &args.database, &args.target).await?;
-    Ok(report::of_extended(cluster.name(), &args.database, &args.target, &found, &extension))
+async fn report(at: &At, database: &str, target: &str) -> Result<Report, Failure> {
+    let cluster = Cluster::open(&at.completed(Some(database)).await?).await?;
+    let (found, extension) = find(&cluster, database, target).await?;
+    Ok(report::of_extended(cluster.name(), database, target, &found, &extension))
 }

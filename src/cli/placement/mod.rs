@@ -4,8 +4,10 @@ pub(super) mod reclaim;
 pub(super) mod status;
 
 use super::Failure;
+use super::named::{may_be_a_table, odd_character};
 use crate::api::TablePlacement;
-use kube::Api;
+use kube::api::ListParams;
+use kube::{Api, ResourceExt};
 use std::time::Duration;
 
 /// A transition writes its status about this often.
@@ -18,10 +20,31 @@ pub(super) fn named(argument: &str) -> Option<&str> {
     ["tableplacement", "tableplacements", "tpl"].contains(&kind.as_str()).then_some(name)
 }
 
+/// Gives the name of the TablePlacement that NAME, tpl/NAME or DATABASE.TABLE stands for.
+async fn find(api: &Api<TablePlacement>, argument: &str) -> Result<String, Failure> {
+    if !may_be_a_table(argument)
+        || (odd_character(argument).is_none() && api.get_opt(argument).await?.is_some())
+    {
+        return Ok(named(argument).unwrap_or(argument).to_owned());
+    }
+    let all = api.list(&ListParams::default()).await?;
+    let own = all.iter().filter(|it| format!("{}.{}", it.spec.database, it.spec.table) == argument);
+    match Vec::from_iter(own.map(ResourceExt::name_any)).as_slice() {
+        [] => Err(missing(api, argument)),
+        [only] => Ok(only.clone()),
+        several => {
+            Err(format!("{argument} has several TablePlacements. Pass {}", several.join(" or ")).into())
+        }
+    }
+}
+
 async fn get(api: &Api<TablePlacement>, name: &str) -> Result<TablePlacement, Failure> {
+    api.get_opt(name).await?.ok_or_else(|| missing(api, name))
+}
+
+fn missing(api: &Api<TablePlacement>, name: &str) -> Failure {
     let namespace = api.namespace().unwrap_or_default();
-    let missing = || format!("there is no TablePlacement {namespace}/{name}. Use -n to choose the namespace");
-    Ok(api.get_opt(name).await?.ok_or_else(missing)?)
+    format!("there is no TablePlacement {namespace}/{name}. Use -n to choose the namespace").into()
 }
 
 /// Reads the object until `look` gives a result for it.

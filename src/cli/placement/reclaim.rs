@@ -1,7 +1,7 @@
 //! `publication-operator reclaim NAME`: asks the operator to drop the surplus copies of a placed table, and waits for that.
 
 use super::status::View;
-use super::{named, until};
+use super::{find, until};
 use crate::api::{ConditionType, RECLAIM_ANNOTATION, TablePlacement};
 use crate::cli::access::Access;
 use crate::cli::confirm;
@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 /// Arguments.
 #[derive(Debug, clap::Args)]
 pub(in crate::cli) struct Args {
-    /// Name of the TablePlacement.
+    /// DATABASE.TABLE, or the name of its TablePlacement.
     name: String,
     /// Namespace of the TablePlacement. Defaults to the namespace of the kubeconfig context.
     #[arg(short, long)]
@@ -57,7 +57,7 @@ pub(in crate::cli) fn main(args: &Args) -> ExitCode {
 async fn reclaim(args: &Args) -> Result<Result<(), Left>, Failure> {
     let (client, namespace) = args.access.connect(args.namespace.as_ref()).await?;
     let api: Api<TablePlacement> = Api::namespaced(client, &namespace);
-    let (name, begun) = (named(&args.name).unwrap_or(&args.name), Instant::now());
+    let (name, begun) = (&find(&api, &args.name).await?, Instant::now());
     let is_late = || args.timeout.is_some_and(|timeout| begun.elapsed() >= timeout);
 
     // The person confirms a list of copies, so it must be that of the present spec.

@@ -118,9 +118,9 @@ async fn attempt(
 fn fresh_name(args: &Args, is_partial: bool) -> Result<String, Stop> {
     let day = Timestamp::now().strftime("%Y%m%d");
     let infix = if is_partial { PARTITION_INFIX } else { CANDIDATE_INFIX };
-    let name = format!("{}{infix}{day}_{:016x}", args.target, rand::random::<u64>());
+    let name = format!("{}{infix}{day}_{:016x}", args.to.target, rand::random::<u64>());
     // The cluster's name is checked where it comes from.
-    let names = Names::of_either("cluster", &args.options.database, &args.target, &name);
+    let names = Names::of_either("cluster", &args.to.database, &args.to.target, &name);
     names.map(|names| names.candidate).map_err(|error| Stop::Refused(error.to_string()))
 }
 
@@ -136,7 +136,7 @@ async fn check(
     submission.rehearse(&Spec { candidate: Some(candidate), rows, ..submission.spec.clone() }).await?;
     check_values(session, query, &args.params).await?;
     let mut target = platform::target(args, submission, session).await?;
-    platform::check_placement(&args.options, submission, &args.target, &target.lacking()).await?;
+    platform::check_placement(&args.to, submission, &target.lacking()).await?;
     let file = match &args.file {
         Some(path) => Some(args.spelling.of(path, &args.terms).open(session).await?),
         None => None,
@@ -153,7 +153,7 @@ async fn check(
     args.terms.check_partitions(&target, args.table.partition_by.is_some())?;
     if let Some((option, column)) = args.terms.checks.columns().find(|(_, column)| !target.has_column(column))
     {
-        return Err(Stop::Refused(format!("{option}: {} has no column {column:?}", args.target)));
+        return Err(Stop::Refused(format!("{option}: {} has no column {column:?}", args.to.target)));
     }
     let route = Route::find(
         session,

@@ -34,6 +34,11 @@ impl Connection {
         if arg.get_help_heading() == Some(HEADING) { arg.help_heading("Your ClickHouse login") } else { arg }
     }
 
+    /// Whether any part of a login is given.
+    pub(in crate::cli) fn has_login(&self) -> bool {
+        [&self.url, &self.clickhouse_user].into_iter().flatten().any(|it| !it.is_empty())
+    }
+
     pub(super) fn session(&self) -> Result<Session, Stop> {
         self.session_for("the load runs")
     }

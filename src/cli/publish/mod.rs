@@ -18,9 +18,10 @@ pub(super) use platform::Place;
 pub(super) use progress::{Line, draw};
 pub(super) use table::adjust;
 
-use super::offenders;
 use super::submit::{self, BLOCKED, Options, Spec, Stop, Submission, note};
-use crate::api::{ClusterPublication, Outcome};
+use super::target::{TableArgs, reference};
+use super::{clusters, offenders, usage_error};
+use crate::api::{ClusterPublication, ClusterRef, Outcome};
 use crate::loader::{parameters, placeholders};
 use clap::{ArgGroup, ValueHint};
 use kube::ResourceExt;
@@ -34,9 +35,13 @@ const SOURCE: &str = "Source (exactly one of the first four)";
 pub(super) struct Args {
     #[command(flatten)]
     line: schedule::CommandLine,
-    /// The table that readers query. On shards, it is the local table.
-    #[arg(long, value_name = "NAME")]
-    target: String,
+    #[command(flatten)]
+    named: TableArgs,
+    /// The PublicationCluster. Defaults to that of the table's earlier publications, or to the only one that the namespace may use.
+    #[arg(long, value_name = "[NAMESPACE/]NAME", value_parser = submit::cluster)]
+    cluster: Option<ClusterRef>,
+    #[arg(skip)]
+    to: Destination,
     #[command(flatten)]
     options: Options,
     /// A loaded table named TARGET__pub_SUFFIX, or TARGET__part_SUFFIX with --partition. Needs --rows, --min-rows or --max-rows.
@@ -72,8 +77,32 @@ pub(super) struct Args {
     schedule: schedule::Schedule,
 }
 
-pub(super) fn main(args: &Args) -> ExitCode {
-    submit::run(publish(args))
+/// The table that is published, however the command line has named it. [`main`] fills it in.
+#[derive(Debug, Default)]
+struct Destination {
+    /// A cluster from the command line stays as it was written, because the names of objects derive from it.
+    cluster: ClusterRef,
+    database: String,
+    target: String,
+}
+
+pub(super) fn main(mut args: Args) -> ExitCode {
+    let (database, target) = match args.named.names() {
+        Ok(names) => names,
+        Err(why) => return usage_error(&why),
+    };
+    submit::run(async {
+        let cluster = match args.cluster.take() {
+            Some(cluster) => cluster,
+            None => {
+                let (client, namespace) =
+                    args.options.access.connect(args.options.namespace.as_ref()).await?;
+                reference(&clusters::for_author(&client, &namespace, &database, Some(&target)).await?)
+            }
+        };
+        args.to = Destination { cluster, database, target };
+        publish(&args).await
+    })
 }
 
 async fn publish(args: &Args) -> Result<u8, Stop> {
@@ -85,8 +114,9 @@ async fn publish(args: &Args) -> Result<u8, Stop> {
     let may_resume = args.options.invocation_id.is_some() || args.options.name.is_some();
     let query = query.or_else(|| args.file.as_deref().map(|path| args.spelling.request(path, may_resume)));
     let spec = Spec {
-        database: Some(args.options.database.clone()),
-        target: Some(args.target.clone()),
+        cluster_ref: Some(args.to.cluster.clone()),
+        database: Some(args.to.database.clone()),
+        target: Some(args.to.target.clone()),
         candidate: args.candidate.clone(),
         discard_writes: args.discard_writes && args.candidate.is_some(),
         ..args.terms.spec()?

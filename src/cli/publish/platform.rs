@@ -1,13 +1,14 @@
 //! What the PublicationCluster says before a load. Reading it is optional, and its Secret is never read.
 
-use super::{Args, Connection};
-use crate::api::{self, AccessRule, ClusterRef, ConditionType, PublicationCluster, TablePlacement};
+use super::{Args, Connection, Destination};
+use crate::api::{self, ClusterRef, ConditionType, PublicationCluster, TablePlacement};
 use crate::cli::access::stated;
-use crate::cli::submit::{Options, Stop, Submission, note};
+use crate::cli::clusters::admits;
+use crate::cli::submit::{Stop, Submission, note};
+use crate::cluster_access::labels;
 use crate::loader::{Session, Target};
-use k8s_openapi::api::core::v1::Namespace;
 use kube::api::ListParams;
-use kube::{Api, Client, ResourceExt};
+use kube::{Api, Client};
 
 /// The servers that the operator publishes on.
 struct Platform {
@@ -22,8 +23,8 @@ pub(super) async fn target(
     session: &Session,
 ) -> Result<Target, Stop> {
     let (client, namespace) = (submission.client(), submission.namespace());
-    let place = Place { client, namespace, cluster: &args.options.cluster, database: &args.options.database };
-    place.read(&args.connection, session, &args.target).await
+    let place = Place { client, namespace, cluster: &args.to.cluster, database: &args.to.database };
+    place.read(&args.connection, session, &args.to.target).await
 }
 
 /// A database of a PublicationCluster, and the namespace that publishes there.
@@ -84,13 +85,7 @@ async fn check(place: &Place<'_>) -> Result<Option<Platform>, Stop> {
         Err(kube::Error::Api(status)) if status.code == 403 => return Ok(None),
         Err(error) => return Err(error.into()),
     };
-    let labels =
-        Api::<Namespace>::all(client.clone()).get(namespace).await.ok().map(|found| found.labels().clone());
-    let admits = |rule: &AccessRule| match &labels {
-        None if rule.namespaces.needs_labels() => rule.databases.iter().any(|d| d.matches(place.database)),
-        _ => rule.admits(home, namespace, &labels.clone().unwrap_or_default(), place.database),
-    };
-    if !cluster.spec.access.iter().any(admits) {
+    if !admits(&cluster, namespace, labels(client, namespace).await.ok().as_ref(), place.database) {
         return Err(Stop::Refused(format!(
             "{shown} does not allow the namespace {namespace} to publish to the database {}. Ask the platform team to add it to spec.access",
             place.database
@@ -111,21 +106,18 @@ async fn check(place: &Place<'_>) -> Result<Option<Platform>, Stop> {
 
 /// Only a placed table may be missing on some servers. The operator has the last word if the author may not read placements.
 pub(super) async fn check_placement(
-    options: &Options,
+    Destination { cluster, database, target }: &Destination,
     submission: &Submission<'_>,
-    target: &str,
     lacking: &[&str],
 ) -> Result<(), Stop> {
     if lacking.is_empty() {
         return Ok(());
     }
-    let (shown, lacking) = (format!("{}.{target}", options.database), lacking.join(", "));
-    let home = options.cluster.namespace_or(submission.namespace());
+    let (shown, lacking) = (format!("{database}.{target}"), lacking.join(", "));
+    let home = cluster.namespace_or(submission.namespace());
     let places = |placement: &TablePlacement| {
         let spec = &placement.spec;
-        spec.cluster_ref.name == options.cluster.name
-            && spec.database == options.database
-            && spec.table == target
+        spec.cluster_ref.name == cluster.name && spec.database == *database && spec.table == *target
     };
     match Api::<TablePlacement>::namespaced(submission.client().clone(), home)
         .list(&ListParams::default())

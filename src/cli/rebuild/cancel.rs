@@ -6,10 +6,11 @@ use crate::api::{ExtendedPublication, TableRebuild};
 use crate::cli::printed::shell_word;
 use crate::cli::publish::discard;
 use crate::cli::submit::{NOT_FINISHED, Stop, note};
-use crate::cluster_access::rebuild::publication;
+use crate::cluster_access::rebuild::{candidate, publication, variant};
 use crate::loader::{Candidate, Route};
 use kube::ResourceExt;
 use kube::api::{DeleteParams, Preconditions};
+use publication_protocol::unstable::rebuild::Variant;
 use std::time::{Duration, Instant};
 
 /// The UUIDs of the candidate that this command has created. After an EXCHANGE its name holds a table with another.
@@ -19,11 +20,10 @@ const PATIENCE: Duration = Duration::from_secs(60);
 pub(super) async fn cancel(subject: &Subject<'_>, object: &TableRebuild) -> Result<u8, Stop> {
     let (name, table) = (object.name_any(), &subject.table);
     let switched = || {
-        let why = format!(
-            "{} has been switched already. To go back, run `{} --undo`",
-            table.name(),
-            subject.command()
-        );
+        let mut why = format!("{} has been switched already", table.name());
+        if variant(&object.spec) == Variant::Plain {
+            why += &format!(". To go back, run `{} --undo`", subject.command());
+        }
         Err(Stop::Refused(why))
     };
     if object.status.as_ref().is_some_and(|status| status.retained_table.is_some()) {
@@ -50,7 +50,7 @@ pub(super) async fn cancel(subject: &Subject<'_>, object: &TableRebuild) -> Resu
         note(&format!(
             "Keeping {}.{}: {why}. If it is unused, `publication-operator prune --cluster {} --database {}` drops it.",
             table.database,
-            object.spec.candidate,
+            candidate(object),
             table.cluster,
             shell_word(&table.database)
         ));
@@ -87,16 +87,21 @@ async fn drop_candidate(subject: &Subject<'_>, object: &TableRebuild) -> Result<
             Some(_) => tokio::time::sleep(POLL).await,
         }
     };
-    let own =
-        object.annotations().get(UUIDS_ANNOTATION).ok_or_else(|| doubt("this command did not create it"))?;
-    let session = subject.args.connection.session_for("it is dropped")?;
-    let found = subject.read(&session, &object.spec.candidate).await?;
-    if !found.is_missing() {
-        if !found.uuids().iter().all(|uuid| own.split(',').any(|own| own == *uuid)) {
-            return Err(doubt("the name holds another table now"));
-        }
-        if !discard(&Candidate::new(&session, &found, &Route::Local, &object.spec.candidate)).await {
-            return Ok(true);
+    // The operator has dropped a candidate that it had created.
+    if let Some(candidate) = &object.spec.candidate {
+        let own = object
+            .annotations()
+            .get(UUIDS_ANNOTATION)
+            .ok_or_else(|| doubt("this command did not create it"))?;
+        let session = subject.args.connection.session_for("it is dropped")?;
+        let found = subject.read(&session, candidate).await?;
+        if !found.is_missing() {
+            if !found.uuids().iter().all(|uuid| own.split(',').any(|own| own == *uuid)) {
+                return Err(doubt("the name holds another table now"));
+            }
+            if !discard(&Candidate::new(&session, &found, &Route::Local, candidate)).await {
+                return Ok(true);
+            }
         }
     }
     // `tables` would show it as the table's last outcome, with a leftover candidate.
@@ -106,6 +111,6 @@ async fn drop_candidate(subject: &Subject<'_>, object: &TableRebuild) -> Result<
     Ok(true)
 }
 
-fn only(uid: Option<String>) -> DeleteParams {
+pub(super) fn only(uid: Option<String>) -> DeleteParams {
     DeleteParams::default().preconditions(Preconditions { uid, resource_version: None })
 }

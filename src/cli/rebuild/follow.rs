@@ -1,20 +1,22 @@
 //! Shows a rebuild until it ends or needs a person.
 
-use super::subject::Subject;
+use super::subject::{Subject, command};
+use super::tasks::command_of;
 use crate::api::{
-    ConditionType, ErrorStatus, Outcome, RebuildComparison, RebuildPhase, TableRebuild, TableRebuildSpec,
+    ConditionType, ErrorStatus, Outcome, Reason, RebuildComparison, RebuildPhase, TableRebuild,
     TableRebuildStatus, Word,
 };
 use crate::cli::output::{Format, screen, size, tell};
 use crate::cli::publish::{Line, draw};
 use crate::cli::status::changes::seconds;
 use crate::cli::submit::{Stop, exit_code, note};
+use crate::cli::target::{Table, has_ended};
 use crate::cluster_access::rebuild::variant;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt;
 use publication_protocol::code::ErrorCode;
 use publication_protocol::rule::Rule;
-use serde_json::json;
+use serde_json::{Value, json};
 use std::io::IsTerminal;
 use std::time::{Duration, Instant};
 
@@ -36,8 +38,7 @@ pub(super) async fn follow(subject: &Subject<'_>, mut object: TableRebuild) -> R
         () = subject.kube.interrupted_or_late(subject.args.timeout) => {}
     }
     let status = current(&object).cloned().unwrap_or_default();
-    let text =
-        [vec![summary(subject, &object.spec, &status)], consequences(subject, &object)].concat().join("\n");
+    let text = report(&object);
     if subject.args.output == Format::Table {
         tell(&(), Format::Table, |()| screen(&text))?;
     } else {
@@ -46,19 +47,89 @@ pub(super) async fn follow(subject: &Subject<'_>, mut object: TableRebuild) -> R
     tell_object(subject, &object).map(|()| exit_code(status.outcome))
 }
 
+/// The table has the definition already, so there is no object. That is a success only with `--if-changed`.
+pub(super) fn unchanged(subject: &Subject<'_>) -> Result<u8, Stop> {
+    if !subject.args.if_changed {
+        let remedy = if subject.args.undo {
+            "To undo a backfill or a rebalance, restore the view, the sharding key or the weights, and run it again"
+        } else {
+            "With --if-changed, that is a success"
+        };
+        return Err(Stop::Refused(format!("{} has this definition already. {remedy}", subject.table.name())));
+    }
+    let ready = json!({"type": ConditionType::Ready.as_str(), "status": "True", "reason": Reason::UNCHANGED.as_str()});
+    let status =
+        json!({"phase": RebuildPhase::Completed, "outcome": Outcome::Succeeded, "conditions": [ready]});
+    let document =
+        json!({"namespace": subject.kube.namespace(), "name": null, "spec": null, "status": status});
+    tell(&document, subject.args.output, |_| screen(&nothing_to_do(&subject.table.name())))?;
+    Ok(0)
+}
+
+fn nothing_to_do(table: &str) -> String {
+    format!("{table} has this definition already. Nothing was copied.")
+}
+
+/// Names the rebuild, and lists the changes that its object tells of.
+pub(in crate::cli) fn heading(object: &TableRebuild) -> String {
+    let (namespace, kind) = (object.namespace().unwrap_or_default(), command_of(&object.spec));
+    let mut lines =
+        vec![format!("{namespace}/{}: {kind} of {}", object.name_any(), Table::of_rebuild(object).name())];
+    lines.extend(object.status.iter().flat_map(|status| status.changes.clone()));
+    lines.extend(
+        object.spec.columns.iter().map(|(column, value)| format!("copied rows get {column} = {value}")),
+    );
+    lines.join("\n  ") + "\n"
+}
+
+/// Gives what `status` shows of a rebuild.
+pub(in crate::cli) fn overview(object: &TableRebuild) -> String {
+    let parts = [(!has_ended(object)).then(|| progress(object)), Some(report(object))];
+    let lines = parts.iter().flatten().flat_map(|part| part.lines());
+    lines.fold(heading(object), |text, line| text + "  " + line + "\n")
+}
+
+/// Says in one line what the rebuild is doing.
+pub(in crate::cli) fn progress(object: &TableRebuild) -> String {
+    match &object.status {
+        None => "The operator has not seen the rebuild yet.".to_owned(),
+        Some(status) if status.error.is_some() => step(object, status),
+        Some(status) if current(object).is_some_and(|it| is_suspended(it) || awaits_switch(it)) => {
+            format!("{}: {}", step(object, status), problem(status))
+        }
+        Some(status) => format!("{}  {}", step(object, status), figures(status)),
+    }
+}
+
+fn report(object: &TableRebuild) -> String {
+    let status = current(object).cloned().unwrap_or_default();
+    [vec![summary(object, &status)], consequences(object)].concat().join("\n")
+}
+
+/// Gives the command with this name for the rebuild's table.
+fn typed(name: &str, object: &TableRebuild) -> String {
+    command(name, &Table::of_rebuild(object), &object.namespace().unwrap_or_default())
+}
+
 /// Says where the rebuild stands, and which command comes next.
-fn summary(subject: &Subject<'_>, spec: &TableRebuildSpec, status: &TableRebuildStatus) -> String {
-    let (command, name, problem) = (subject.command(), subject.table.name(), problem(status));
+fn summary(object: &TableRebuild, status: &TableRebuildStatus) -> String {
+    let (spec, name, problem) = (&object.spec, Table::of_rebuild(object).name(), problem(status));
+    // Without an option, `backfill` and `rebalance` would start anew if this rebuild has ended by then.
+    let (command, follow) = (typed(command_of(spec), object), typed("rebuild", object));
     match status.outcome {
-        Some(Outcome::Succeeded) => switched(subject, spec, status),
+        Some(Outcome::Succeeded) if is_unchanged(status) => nothing_to_do(&name),
+        Some(Outcome::Succeeded) => switched(object, status),
         Some(Outcome::Failed) if status.retained_table.is_some() => {
-            format!("{}\nFailed: {problem}", switched(subject, spec, status))
+            format!("{}\nFailed: {problem}", switched(object, status))
+        }
+        Some(Outcome::Failed) if spec.candidate.is_none() => {
+            format!("The rebuild of {name} failed: {problem}")
         }
         Some(Outcome::Failed) => {
             format!("The rebuild of {name} failed: {problem}\nTo drop its candidate: {command} --cancel")
         }
         Some(Outcome::Blocked) => {
-            format!("The rebuild is blocked: {problem}\nIt continues when the cause is fixed: {command}")
+            format!("The rebuild is blocked: {problem}\nIt continues when the cause is fixed: {follow}")
         }
         None if is_suspended(status) => format!("The rebuild is suspended. To continue: {command} --resume"),
         None if spec.suspend => format!(
@@ -67,14 +138,14 @@ fn summary(subject: &Subject<'_>, spec: &TableRebuildSpec, status: &TableRebuild
         None if awaits_switch(status) => {
             format!("The copy has caught up, and stays so. To switch: {command} --switch")
         }
-        None => format!("The rebuild has not finished, and continues without this command: {command}"),
+        None => format!("The rebuild has not finished, and continues without this command: {follow}"),
     }
 }
 
 /// What the rebuild has done to the writers, whatever its outcome.
-fn consequences(subject: &Subject<'_>, object: &TableRebuild) -> Vec<String> {
+fn consequences(object: &TableRebuild) -> Vec<String> {
     let Some(status) = &object.status else { return Vec::new() };
-    let mut lines = Vec::from_iter(how_to_lift(subject, object));
+    let mut lines = Vec::from_iter(how_to_lift(object));
     if !status.refused_inserts.is_empty() {
         let each = Vec::from_iter(
             status.refused_inserts.iter().map(|(user, count)| format!("{count} of user {user}")),
@@ -92,18 +163,21 @@ fn consequences(subject: &Subject<'_>, object: &TableRebuild) -> Vec<String> {
     lines
 }
 
-fn how_to_lift(subject: &Subject<'_>, object: &TableRebuild) -> Option<String> {
+fn how_to_lift(object: &TableRebuild) -> Option<String> {
     let since = object.status.as_ref()?.paused_since.as_ref()?.0;
     Some(format!(
         "Inserts have been paused since {since}. If the operator has stopped, let them in: {} --lift",
-        subject.command()
+        typed(command_of(&object.spec), object)
     ))
 }
 
 /// The one document of `-o json` and `-o yaml`.
 pub(super) fn tell_object(subject: &Subject<'_>, object: &TableRebuild) -> Result<(), Stop> {
-    let document = json!({"namespace": subject.kube.namespace(), "name": object.name_any(), "spec": object.spec, "status": object.status});
-    Ok(tell(&document, subject.args.output, |_| String::new())?)
+    Ok(tell(&document(object), subject.args.output, |_| String::new())?)
+}
+
+pub(in crate::cli) fn document(object: &TableRebuild) -> Value {
+    json!({"namespace": object.namespace(), "name": object.name_any(), "spec": object.spec, "status": object.status})
 }
 
 async fn watch(subject: &Subject<'_>, object: &mut TableRebuild) -> Result<(), Stop> {
@@ -113,7 +187,7 @@ async fn watch(subject: &Subject<'_>, object: &mut TableRebuild) -> Result<(), S
     let mut silent_since = Some(begun);
     loop {
         if silent_since.take_if(|it| it.elapsed() > SILENCE).is_some()
-            && let Some(advice) = how_to_lift(subject, object)
+            && let Some(advice) = how_to_lift(object)
         {
             note(&format!("\n{advice}"));
         }
@@ -121,7 +195,7 @@ async fn watch(subject: &Subject<'_>, object: &mut TableRebuild) -> Result<(), S
             if status.outcome.is_some() || is_suspended(status) || awaits_switch(status) {
                 return Ok(());
             }
-            let (step, figures) = (step(subject, status), figures(status));
+            let (step, figures) = (step(object, status), figures(status));
             if line.is_some() {
                 draw("");
             }
@@ -160,12 +234,16 @@ fn ready(status: &TableRebuildStatus) -> Option<&Condition> {
     status.conditions.iter().find(|it| it.type_ == ConditionType::Ready.as_str())
 }
 
-fn has_reason(status: &TableRebuildStatus, word: Word) -> bool {
-    ready(status).is_some_and(|it| it.reason == crate::api::Reason::from(word).as_str())
+fn has_reason(status: &TableRebuildStatus, reason: impl Into<Reason>) -> bool {
+    ready(status).is_some_and(|it| it.reason == reason.into().as_str())
 }
 
 pub(super) fn is_suspended(status: &TableRebuildStatus) -> bool {
     has_reason(status, Word::Suspended)
+}
+
+pub(super) fn is_unchanged(status: &TableRebuildStatus) -> bool {
+    has_reason(status, Reason::UNCHANGED)
 }
 
 fn awaits_switch(status: &TableRebuildStatus) -> bool {
@@ -194,17 +272,18 @@ fn options_for(error: &ErrorStatus) -> &'static str {
         Some(Rule::Y12) if is(ErrorCode::CandidateInvalid) => ACCEPT_OR_KEEP,
         Some(Rule::Y13) => ACCEPT_OR_KEEP,
         Some(Rule::Y14) if is(ErrorCode::DependentsPresent) => ACCEPT,
+        Some(Rule::Y16) if is(ErrorCode::RowCountMismatch) => ACCEPT,
         _ => "",
     }
 }
 
-fn step(subject: &Subject<'_>, status: &TableRebuildStatus) -> String {
+fn step(object: &TableRebuild, status: &TableRebuildStatus) -> String {
     let phase = status.phase.unwrap_or_default();
     match (&status.error, &status.publication) {
         (Some(error), Some(name)) if error.code == ErrorCode::ApprovalRequired.as_str() => {
             format!(
                 "{phase}: waiting for approval: publication-operator approve {name} -n {}",
-                subject.kube.namespace()
+                object.namespace().unwrap_or_default()
             )
         }
         (Some(error), _) => format!("{phase}: {}", error.message),
@@ -230,21 +309,21 @@ fn figures(status: &TableRebuildStatus) -> String {
     )
 }
 
-fn switched(subject: &Subject<'_>, spec: &TableRebuildSpec, status: &TableRebuildStatus) -> String {
+fn switched(object: &TableRebuild, status: &TableRebuildStatus) -> String {
     let shown = |ms: &i64| seconds(Duration::from_millis(ms.unsigned_abs()));
-    let (has, more) = if variant(spec).runs_views() {
+    let (has, more) = if variant(&object.spec).runs_views() {
         ("the rows of its views on every replica", String::new())
     } else if let Some(mixed) = status.mixed_reads_milliseconds.as_ref().map(shown) {
         ("each row on its shard", format!("\nReads across shards could be wrong for at most {mixed}."))
     } else {
         (
             "its new definition on every replica",
-            format!(" To go back and keep all rows: {} --undo", subject.command()),
+            format!(" To go back and keep all rows: {} --undo", typed("rebuild", object)),
         )
     };
     format!(
         "{} has {has}. Inserts were paused for {}.\n{}The old table is retained as {}.{more}",
-        subject.table.name(),
+        Table::of_rebuild(object).name(),
         Vec::from_iter(status.pause_milliseconds.iter().map(shown)).join(" and "),
         status.comparison.as_ref().map(compared).unwrap_or_default(),
         status.retained_table.as_deref().unwrap_or_default(),

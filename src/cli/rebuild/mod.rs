@@ -1,23 +1,30 @@
-//! `rebuild TABLE`: starts, follows and controls the TableRebuild of a table (Y).
+//! `rebuild DATABASE.TABLE`: starts, follows and controls the TableRebuild of a table (Y).
 //!
-//! `subject` finds the table. With a new definition, `start` creates the candidate and the object, whose fields come from
-//! `spec`. Without one, the options change, `cancel` or `lift` the table's last rebuild. Then `follow` shows its progress.
+//! `subject` finds the table. With a new definition, `start` creates the object, whose fields come from `spec`. If there is a
+//! ClickHouse login, it first creates the `candidate`. Without a definition, the options change, `cancel` or `lift` the table's last
+//! rebuild. Then `follow` shows its progress.
 
 mod cancel;
+mod candidate;
 mod follow;
 mod lift;
 mod spec;
 mod start;
 mod subject;
+pub(super) mod tasks;
+
+pub(super) use follow::{document, heading, overview, progress};
 
 use super::access::Access;
 use super::output::Format;
 use super::publish::{self, Checks, Connection};
 use super::submit::{self, Stop, duration, note};
-use crate::api::{ClusterRef, RebuildRisk, TableRebuild};
+use super::target::has_ended;
+use crate::api::{ApprovalPolicy, ClusterRef, RebuildRisk};
 use clap::builder::{NonEmptyStringValueParser as Text, PossibleValuesParser, TypedValueParser};
 use clap::{ArgGroup, ValueHint};
 use kube::ResourceExt;
+use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -30,7 +37,6 @@ const RISKS: [&str; 6] =
     ["LostInserts", "RepeatedInserts", "Deduplication", "ChangedColumns", "LostHistory", "MixedReads"];
 
 const CHANGE: &str = "The new definition";
-const ROWS: &str = "Backfill and rebalance";
 const PACE: &str = "For a new or a running rebuild";
 const CONTROL: &str = "For a running rebuild";
 
@@ -42,12 +48,13 @@ const CONTROL: &str = "For a running rebuild";
     mut_args = Connection::always,
 )]
 pub(super) struct Args {
-    /// The table, as TABLE or DATABASE.TABLE. A Distributed table stands for its local table.
+    /// The table. With a ClickHouse login, a unique name is enough, and a Distributed table stands for its local table.
+    #[arg(value_name = "DATABASE.TABLE")]
     target: String,
-    /// Database of the table. Needed only if several have a table of this name.
+    /// Database of the table. Needed only if either name has a dot.
     #[arg(long, value_name = "NAME")]
     database: Option<String>,
-    /// The PublicationCluster. Needed only if the namespace's publications do not tell.
+    /// The PublicationCluster. Defaults to that of the table's earlier publications, or to the only one that the namespace may use.
     #[arg(long, value_name = "[NAMESPACE/]NAME", value_parser = submit::cluster)]
     cluster: Option<ClusterRef>,
     /// Namespace of the TableRebuild. Defaults to the namespace of the kubeconfig context.
@@ -74,12 +81,15 @@ pub(super) struct Args {
     /// The new engine, such as 'ReplacingMergeTree(version)'. It is replicated if the table is, or if its name says so.
     #[arg(long, value_name = "SQL", value_parser = Text::new(), help_heading = CHANGE)]
     engine: Option<String>,
-    /// A file with the whole new CREATE TABLE; `-` reads standard input. Its table name and Keeper path are ignored.
+    /// A file with the whole new CREATE TABLE; `-` reads standard input. The new table gets its own name and Keeper path.
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, conflicts_with_all = ["order_by", "partition_by", "engine"], help_heading = CHANGE)]
     definition: Option<PathBuf>,
     /// Go back to the definition from before the last rebuild. The rows that arrived since are kept.
     #[arg(long, conflicts_with_all = ["order_by", "partition_by", "engine", "definition"], help_heading = CHANGE)]
     undo: bool,
+    /// Succeed without a copy if the table has this definition already, and follow an equal rebuild that is running.
+    #[arg(long, requires = "change", conflicts_with_all = ["set", "undo", "backfill", "rebalance"], help_heading = CHANGE)]
+    if_changed: bool,
     /// A column that the new table does not have. Repeatable.
     #[arg(long, value_name = "NAME", help_heading = CHANGE)]
     drop_column: Vec<String>,
@@ -87,13 +97,13 @@ pub(super) struct Args {
     #[arg(long, value_name = "COLUMN=SQL", value_parser = assignment, help_heading = CHANGE)]
     set: Vec<(String, String)>,
     /// Fill the table anew from the materialized views that write to it.
-    #[arg(long, conflicts_with_all = ["set", "undo", "rebalance"], help_heading = ROWS)]
+    #[arg(long, conflicts_with_all = ["set", "undo", "rebalance"], hide = true)]
     backfill: bool,
     /// Partitions that a backfill keeps as they are, by their ids. A running backfill adds them to its list.
-    #[arg(long, value_name = "ID", value_delimiter = ',', value_parser = Text::new(), help_heading = ROWS)]
+    #[arg(long, value_name = "ID", value_delimiter = ',', value_parser = Text::new(), hide = true, help_heading = PACE)]
     keep_partitions: Vec<String>,
     /// Move each row to the shard that the Distributed table selects. If several are over the table, pass one of them as the target.
-    #[arg(long, conflicts_with = "undo", help_heading = ROWS)]
+    #[arg(long, conflicts_with = "undo", hide = true)]
     rebalance: bool,
     /// A risk that would otherwise block the rebuild. Repeat it, or separate risks with commas.
     #[arg(long, value_name = "RISK", value_delimiter = ',', value_parser = PossibleValuesParser::new(RISKS).try_map(|risk| serde_json::from_value::<RebuildRisk>(risk.into())), help_heading = PACE)]
@@ -127,8 +137,11 @@ pub(super) struct Args {
     lift: bool,
     #[command(flatten)]
     checks: Checks,
+    /// When a person must approve the switch.
+    #[arg(long, value_name = "WHEN", value_parser = PossibleValuesParser::new(["None", "Required", "OnWarning"]).try_map(|when| serde_json::from_value::<ApprovalPolicy>(when.into())), requires = "change", conflicts_with = "control", help_heading = publish::CHECKS)]
+    approval: Option<ApprovalPolicy>,
     /// Keep the old table this long, such as 7d. Defaults to the platform's default, or a day.
-    #[arg(long, value_name = "DURATION", value_parser = duration, requires = "change", help_heading = publish::CHECKS)]
+    #[arg(long, value_name = "DURATION", value_parser = duration, requires = "change", conflicts_with = "control", help_heading = publish::CHECKS)]
     retain: Option<Duration>,
     #[command(flatten)]
     connection: Connection,
@@ -141,44 +154,37 @@ pub(super) fn main(args: &Args) -> ExitCode {
 }
 
 async fn rebuild(args: &Args) -> Result<u8, Stop> {
-    let checks = args.checks.list()?;
-    if !checks.is_empty() && !args.has_change() {
-        return Err(Stop::Refused(
-            "checks can be given only with a new definition, when a rebuild starts".to_owned(),
-        ));
-    }
-    let mut assigned = BTreeSet::new();
-    if let Some((column, _)) = args.set.iter().find(|(column, _)| !assigned.insert(column)) {
-        return Err(Stop::Refused(format!("--set: the column {column:?} is given twice")));
-    }
-    let subject = Subject::find(args).await?;
+    let checks = args.validated_checks()?;
+    act(&Subject::find(args).await?, checks, args.resume || args.switch).await
+}
+
+/// `follows_a_patch` says whether the command goes on to follow a running rebuild whose spec it has changed.
+async fn act(subject: &Subject<'_>, checks: Vec<Value>, follows_a_patch: bool) -> Result<u8, Stop> {
+    let args = subject.args;
     if args.lift {
-        return subject.kube.unless_interrupted(lift::lift(&subject)).await;
+        return subject.kube.unless_interrupted(lift::lift(subject)).await;
     }
     let (name, command) = (subject.table.name(), subject.command());
     let follows_a_backfill = !args.has_change() && subject.latest.iter().any(|it| it.spec.backfill.is_some());
     if !(args.keep_partitions.is_empty() || args.backfill || follows_a_backfill) {
-        return Err(Stop::Refused("--keep-partitions needs --backfill, or a running backfill".to_owned()));
+        return Err(Stop::Refused("--keep-partitions is only for a backfill".to_owned()));
     }
     let mut object = match (&subject.latest, args.has_change()) {
-        (Some(running), true) if !has_ended(running) => {
-            return Err(Stop::Refused(format!(
-                "TableRebuild {} is rebuilding {name} already. Follow it with `{command}`, or add --cancel to that",
-                running.name_any()
-            )));
-        }
-        (_, true) => start::start(&subject, checks).await?,
+        (_, true) => match start::start(subject, checks).await? {
+            Some(object) => object,
+            None => return follow::unchanged(subject),
+        },
         (Some(object), false) => object.clone(),
         (None, false) => {
             return Err(Stop::Refused(format!(
-                "namespace {} has no rebuild of {name}. To start one, pass --order-by, --partition-by, --engine, --definition, --backfill or --rebalance",
+                "namespace {} has no rebuild of {name}. To start one, pass --order-by, --partition-by, --engine or --definition",
                 subject.kube.namespace()
             )));
         }
     };
     if args.cancel {
-        let code = cancel::cancel(&subject, &object).await?;
-        return follow::tell_object(&subject, &object).map(|()| code);
+        let code = cancel::cancel(subject, &object).await?;
+        return follow::tell_object(subject, &object).map(|()| code);
     }
     let mut follows = !args.no_wait;
     if !args.has_change() && args.has_control() {
@@ -187,17 +193,32 @@ async fn rebuild(args: &Args) -> Result<u8, Stop> {
         }
         let fields = spec::changes(args, &object.spec);
         object = subject.patch(&object, &fields).await?;
-        note(&format!("Changed TableRebuild {}: {fields}", object.name_any()));
-        follows &= args.resume || args.switch;
+        if fields != json!({}) {
+            note(&format!("Changed TableRebuild {}: {fields}", object.name_any()));
+        }
+        follows &= follows_a_patch;
     }
     if follows || has_ended(&object) {
-        return follow::follow(&subject, object).await;
+        return follow::follow(subject, object).await;
     }
     note(&format!("To follow the rebuild: {command}"));
-    follow::tell_object(&subject, &object).map(|()| 0)
+    follow::tell_object(subject, &object).map(|()| 0)
 }
 
 impl Args {
+    /// Gives `spec.checks`, unless the options contradict each other.
+    fn validated_checks(&self) -> Result<Vec<Value>, Stop> {
+        let checks = self.checks.list()?;
+        if !checks.is_empty() && !self.has_change() {
+            return Err(Stop::Refused("checks can be given only when a rebuild starts".to_owned()));
+        }
+        let mut assigned = BTreeSet::new();
+        if let Some((column, _)) = self.set.iter().find(|(column, _)| !assigned.insert(column)) {
+            return Err(Stop::Refused(format!("--set: the column {column:?} is given twice")));
+        }
+        Ok(checks)
+    }
+
     fn has_change(&self) -> bool {
         let parts = [&self.order_by, &self.partition_by, &self.engine];
         parts.iter().any(|part| part.is_some())
@@ -209,6 +230,11 @@ impl Args {
             || !self.set.is_empty()
     }
 
+    /// Whether the rebuild changes nothing but the definition.
+    fn keeps_values(&self) -> bool {
+        self.set.is_empty() && !self.backfill && !self.rebalance
+    }
+
     /// Whether an option sets a field that can change while the rebuild runs.
     fn has_control(&self) -> bool {
         let has_limit =
@@ -216,10 +242,6 @@ impl Args {
         let has_list = !self.accept.is_empty() || !self.keep_partitions.is_empty();
         has_limit || has_list || self.manual || self.switch || self.suspend || self.resume
     }
-}
-
-fn has_ended(object: &TableRebuild) -> bool {
-    object.status.as_ref().is_some_and(|status| status.completion_time.is_some())
 }
 
 fn assignment(text: &str) -> Result<(String, String), &'static str> {

@@ -7,13 +7,13 @@ use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use serde_json::{Map, Value, json};
 
 /// A new rebuild is suspended, so that the operator checks it and leaves the target alone.
-pub(super) fn new(subject: &Subject<'_>, candidate: &str) -> TableRebuildSpec {
+pub(super) fn new(subject: &Subject<'_>) -> TableRebuildSpec {
     let (args, table) = (subject.args, &subject.table);
     let fixed = TableRebuildSpec {
         cluster_ref: table.cluster_ref(),
         database: table.database.clone(),
         target: table.target.clone(),
-        candidate: candidate.to_owned(),
+        approval: args.approval,
         drop_columns: args.drop_column.clone(),
         columns: args.set.iter().cloned().collect(),
         backfill: args.backfill.then(|| Backfill { keep_partitions: Vec::new() }),

@@ -1,206 +1,132 @@
-//! A new rebuild: creates the candidate and a suspended TableRebuild, shows what the operator has found, and asks.
+//! A new rebuild: creates a suspended TableRebuild, shows what the operator has found, and asks.
 
-use super::cancel::{UUIDS_ANNOTATION, cancel};
-use super::follow::{POLL, current, is_suspended, problem};
-use super::spec;
+use super::cancel::{cancel, only};
+use super::follow::{POLL, current, is_suspended, is_unchanged, problem};
 use super::subject::Subject;
-use crate::api::{Rebalance, TableRebuild, TableRebuildStatus};
-use crate::cli::confirm;
+use super::{candidate, has_ended, spec};
+use crate::api::{Rebalance, RebuildDefinition, TableRebuild, TableRebuildStatus};
 use crate::cli::output::size;
-use crate::cli::publish::{self, discard};
-use crate::cli::submit::{DRY_RUN, Stop, labelled, note};
-use crate::cli::target::{Table, Wanted, published, uuid};
-use crate::loader::{Candidate, Redesign, Route, Session, Target, distributed_over};
-use k8s_openapi::jiff::Timestamp;
-use publication_protocol::identity::{CANDIDATE_INFIX, Names};
+use crate::cli::submit::{Stop, labelled, note};
+use crate::cli::{confirm, publish};
+use crate::cluster_access::rebuild::variant;
+use kube::ResourceExt;
+use publication_protocol::canonical::Canonical;
+use publication_protocol::unstable::rebuild::Variant;
 use serde_json::{Value, json};
 use std::io::stderr;
 use std::time::{Duration, Instant};
 
 /// How long the operator may take to begin, and to finish its checks.
 const PATIENCE: (Duration, Duration) = (Duration::from_secs(30), Duration::from_secs(120));
+/// A digest of the definition that the command was given. A spec that names a candidate does not show it.
+const DEFINITION_ANNOTATION: &str = "clickhouse.dpone.dev/definition";
 
-/// Returns the running rebuild. Whatever stops it earlier removes the object and the candidate.
-pub(super) async fn start(subject: &Subject<'_>, checks: Vec<Value>) -> Result<TableRebuild, Stop> {
-    let Subject { args, kube, table, .. } = subject;
-    let command = subject.command();
-    let session = &args.connection.session_for("the candidate is created")?;
-    let random = format!("{:016x}", rand::random::<u64>());
-    let name = format!("{}{CANDIDATE_INFIX}{}_{random}", table.target, Timestamp::now().strftime("%Y%m%d"));
-    Names::of_either("cluster", &table.database, &table.target, &name)
-        .map_err(|why| Stop::Refused(why.to_string()))?;
-    let mut spec = spec::new(subject, &name);
-    if args.rebalance {
-        spec.rebalance = Some(kube.unless_interrupted(distributed(subject, session)).await?);
+/// Returns the rebuild to follow, or None if the table has this definition already.
+pub(super) async fn start(subject: &Subject<'_>, checks: Vec<Value>) -> Result<Option<TableRebuild>, Stop> {
+    let Subject { args, table, .. } = subject;
+    let definition = RebuildDefinition {
+        order_by: args.order_by.clone(),
+        partition_by: args.partition_by.clone(),
+        engine: args.engine.clone(),
+        sql: args.definition.as_deref().map(|file| publish::read("--definition", file)).transpose()?,
+    };
+    match &subject.latest {
+        Some(running) if !has_ended(running) => return join(subject, running, &definition).await,
+        // The table has its new definition, but a retry must not turn the failed audit into a success.
+        Some(last) if args.if_changed && last.status.as_ref().is_some_and(|it| it.late_rows.is_some()) => {
+            note(&format!(
+                "The last rebuild has failed its audit. Repair the table, and then delete TableRebuild {}.",
+                last.name_any()
+            ));
+            return Ok(Some(last.clone()));
+        }
+        _ => {}
     }
-    let object_name = labelled(&table.target, &format!("rebuild-{random:.8}"));
-    let mut manifest = json!(TableRebuild::new(&object_name, spec));
+    let name = labelled(&table.target, &format!("rebuild-{:08x}", rand::random::<u32>()));
+    let mut manifest = json!(TableRebuild::new(&name, spec::new(subject)));
+    if !args.undo {
+        manifest["metadata"]["annotations"] = json!({DEFINITION_ANNOTATION: digest(&definition)});
+    }
     // The checks of a file stay as they are written, so that the API server refuses a misspelt field.
     if !checks.is_empty() {
         manifest["spec"]["checks"] = Value::Array(checks);
     }
-    let text = args.definition.as_deref().map(|file| publish::read("--definition", file)).transpose()?;
-    let (target, definition) = kube
-        .unless_interrupted(async {
-            kube.post::<TableRebuild>(&manifest, DRY_RUN).await?;
-            design(subject, session, text.as_deref()).await
-        })
-        .await?;
-    let candidate = Candidate::new(session, &target, &Route::Local, &name);
-    let made = async {
-        // A signal does not interrupt the CREATE, which could otherwise reach the servers after the DROP.
-        candidate.create_as(&definition).await?;
-        let new = kube.unless_interrupted(subject.read(session, &name)).await?;
-        let difference = compare(subject, &target, &new)?;
-        manifest["metadata"]["annotations"] =
-            json!({UUIDS_ANNOTATION: Vec::from_iter(new.uuids()).join(",")});
-        // Even if its answer is lost, a suspended rebuild does not use the candidate.
-        let posted = kube.post::<TableRebuild>(&manifest, "").await.map_err(Stop::from);
-        if let Err(Stop::Unknown(_)) = posted {
-            note(&format!("If the TableRebuild was created, remove it with `{command} --cancel`."));
-        }
-        Ok::<_, Stop>((posted?, difference, new.has_ttl_from_a_dictionary()))
+    // Only ClickHouse knows the old definition for an undo, and the Distributed table for a rebalance.
+    let object = if args.connection.has_login() || args.undo || args.rebalance {
+        candidate::create(subject, manifest, definition).await?
+    } else {
+        manifest["spec"]["definition"] = json!(definition);
+        Some(candidate::post(subject, &manifest).await?)
     };
-    let (object, difference, reads_a_dictionary) = match made.await {
-        Ok(made) => made,
-        Err(stop) => {
-            discard(&candidate).await;
-            return Err(stop);
-        }
-    };
-    if !difference.is_empty() {
-        note(&format!("Rebuilding {} changes its definition:\n  {}", table.name(), difference.join("\n  ")));
-    }
-    if reads_a_dictionary {
-        note("warning: the TTL reads a dictionary, so the rebuildUser needs the grant dictGet on it.");
-    }
-    if let Some(Rebalance { distributed, .. }) = &object.spec.rebalance {
-        note(&format!("Each row of {} goes to the shard that {distributed} selects.", table.name()));
-    }
-    let agreed = async {
-        note(&survey(&checked(subject, &object).await?, &object));
-        consent(subject).await
-    };
-    if let Err(stop) = kube.unless_interrupted(agreed).await {
-        if let Err(Stop::Refused(why) | Stop::Unknown(why)) = cancel(subject, &object).await {
-            note(&format!("warning: {why}. Remove the suspended rebuild with `{command} --cancel`."));
-        }
-        return Err(stop);
-    }
-    let running = subject.patch(&object, &json!({"suspend": false})).await;
-    running.inspect_err(|_| note(&format!("The rebuild may still be suspended: {command} --resume")))
+    let Some(object) = object else { return Ok(None) };
+    ask_and_resume(subject, &object).await
 }
 
-/// Reads the target, and gives it with the definition of its candidate.
-async fn design(
+fn digest(definition: &RebuildDefinition) -> String {
+    Canonical::new("rebuild-definition").text(&json!(definition).to_string()).digest().to_string()
+}
+
+/// With `--if-changed`, a running rebuild stands for the new one if it makes the same change.
+async fn join(
     subject: &Subject<'_>,
-    session: &Session,
-    definition: Option<&str>,
-) -> Result<(Target, String), Stop> {
-    let (args, shown) = (subject.args, subject.table.name());
-    let target = subject.read(session, &subject.table.target).await?;
-    if target.is_missing() {
+    running: &TableRebuild,
+    definition: &RebuildDefinition,
+) -> Result<Option<TableRebuild>, Stop> {
+    let (spec, name) = (&running.spec, running.name_any());
+    let is_of_this_command = running.annotations().get(DEFINITION_ANNOTATION) == Some(&digest(definition));
+    let is_equal = (is_of_this_command || spec.definition.as_ref() == Some(definition))
+        && spec.drop_columns == subject.args.drop_column
+        && spec.columns.is_empty()
+        && variant(spec) == Variant::Plain;
+    if !(subject.args.if_changed && is_equal) {
         return Err(Stop::Refused(format!(
-            "{shown} does not exist, or your user has no grant on it. If it is a materialized view, name its TO table instead"
+            "TableRebuild {name} is rebuilding {} already. Follow it with `{}`, or add --cancel to that",
+            subject.table.name(),
+            subject.command()
         )));
     }
-    if !target.lacking().is_empty() {
-        let lacking = target.lacking().join(", ");
-        return Err(Stop::Refused(format!(
-            "{shown} is not on {lacking}, and a rebuild needs it on every replica"
-        )));
+    note(&format!("TableRebuild {name} is making this change already."));
+    // A command that was killed at its question has left the object as it was created.
+    if is_of_this_command && running.metadata.generation == Some(1) {
+        return ask_and_resume(subject, running).await;
     }
-    let redesign = Redesign {
-        order_by: args.order_by.as_deref(),
-        partition_by: args.partition_by.as_deref(),
-        engine: args.engine.as_deref(),
-        definition,
-        like: args.undo.then(|| replaced_table(subject)).transpose()?,
-        dropped: &args.drop_column,
+    Ok(Some(running.clone()))
+}
+
+/// Whatever keeps the rebuild from running removes the object and the candidate.
+async fn ask_and_resume(subject: &Subject<'_>, object: &TableRebuild) -> Result<Option<TableRebuild>, Stop> {
+    let (kube, command) = (&subject.kube, subject.command());
+    if let Some(Rebalance { distributed, .. }) = &object.spec.rebalance {
+        note(&format!("Each row of {} goes to the shard that {distributed} selects.", subject.table.name()));
+    }
+    let has_work = async {
+        let status = checked(subject, object).await?;
+        if is_unchanged(&status) {
+            return Ok(false);
+        }
+        if object.spec.candidate.is_none() {
+            candidate::show_changes(subject, &status.changes);
+        }
+        note(&survey(&status, object));
+        consent(subject).await.map(|()| true)
     };
-    let sql = redesign.sql(session, &target).await?;
-    Ok((target, sql))
-}
-
-/// Y-14: Finds the Distributed table that the command names, or else the only one over the target.
-async fn distributed(subject: &Subject<'_>, session: &Session) -> Result<Rebalance, Stop> {
-    let Subject { args, table, .. } = subject;
-    let over = distributed_over(session, &table.database, &table.target).await?.into_iter();
-    let all = Vec::from_iter(over.map(|(database, target)| Table { database, target, ..table.clone() }));
-    let wanted = Wanted { name: &args.target, database: args.database.as_deref(), cluster: None };
-    let named = Vec::from_iter(all.iter().filter(|it| wanted.matches(it)).cloned());
-    match (named.as_slice(), all.as_slice()) {
-        ([only], _) | (_, [only]) => Ok(Rebalance {
-            distributed: only.target.clone(),
-            database: (only.database != table.database).then(|| only.database.clone()),
-        }),
-        (_, []) => Err(Stop::Refused(format!(
-            "--rebalance: no Distributed table is over {}. Create one with the sharding key that the rows are to follow",
-            table.name()
-        ))),
-        _ => Err(Stop::Refused(format!(
-            "--rebalance: several Distributed tables are over {}. Name one of them instead: {}",
-            table.name(),
-            Vec::from_iter(all.iter().map(Table::name)).join(", ")
-        ))),
+    match kube.unless_interrupted(has_work).await {
+        Ok(true) => {
+            let running = subject.patch(object, &json!({"suspend": false})).await.map(Some);
+            running.inspect_err(|_| note(&format!("The rebuild may still be suspended: {command} --resume")))
+        }
+        Ok(false) => {
+            // A Job would otherwise leave one object for each deployment.
+            let _ = kube.api::<TableRebuild>().delete(&object.name_any(), &only(object.uid())).await;
+            Ok(None)
+        }
+        Err(stop) => {
+            if let Err(Stop::Refused(why) | Stop::Unknown(why)) = cancel(subject, object).await {
+                note(&format!("warning: {why}. Remove the suspended rebuild with `{command} --cancel`."));
+            }
+            Err(stop)
+        }
     }
-}
-
-/// Y-10: the table that the live one has replaced in a rebuild.
-fn replaced_table<'a>(subject: &'a Subject<'_>) -> Result<&'a str, Stop> {
-    let all = published(&subject.publications);
-    let found = all.last().and_then(|(_, last)| {
-        let (_, rebuild) =
-            all.iter().rfind(|(it, its)| it.additions().rebuild.is_some() && uuid(its) == uuid(last))?;
-        last.retained.iter().find(|kept| Some(&kept.operation_id) == rebuild.operation_id.as_ref())
-    });
-    found.map(|kept| kept.table.as_str()).ok_or_else(|| {
-        Stop::Refused(format!(
-            "--undo: no rebuild in namespace {} made the present {} and still retains its old table. Pass the old definition as --definition",
-            subject.kube.namespace(),
-            subject.table.name()
-        ))
-    })
-}
-
-/// How the candidate differs, unless it cannot be what was meant.
-fn compare(subject: &Subject<'_>, old: &Target, new: &Target) -> Result<Vec<String>, Stop> {
-    let (args, mut difference) = (subject.args, old.difference(new)?);
-    difference.extend(args.set.iter().map(|(column, value)| format!("copied rows get {column} = {value}")));
-    if difference.is_empty() && !args.backfill && !args.rebalance {
-        let remedy = if args.undo {
-            ". To undo a backfill or a rebalance, restore the view, the sharding key or the weights, and run it again"
-        } else {
-            ""
-        };
-        return Err(Stop::Refused(format!("{} has this definition already{remedy}", old.shown())));
-    }
-    let lost = old.columns_lost_in(new);
-    // An EPHEMERAL column may pass its values on, which the operator judges.
-    if let Some(column) =
-        lost.iter().find(|lost| !new.has_column(lost) && !args.drop_column.iter().any(|it| it == *lost))
-    {
-        return Err(Stop::Refused(format!(
-            "the new definition does not store the column {column:?}. If its values may be lost, name it with --drop-column. To rename it, also add --set NEW_NAME={column}"
-        )));
-    }
-    if let Some(column) = args.drop_column.iter().find(|it| !lost.contains(&it.as_str())) {
-        return Err(Stop::Refused(format!(
-            "--drop-column: the new definition still has the column {column:?}"
-        )));
-    }
-    if let Some((option, column)) = args.checks.columns().find(|(_, column)| !new.has_column(column)) {
-        return Err(Stop::Refused(format!("{option}: the new definition has no column {column:?}")));
-    }
-    let mut back = new.columns_lost_in(old);
-    back.retain(|column| args.set.iter().all(|(set, _)| set != column));
-    if args.undo && !back.is_empty() {
-        difference.push(format!(
-            "These columns come back with defaults only, not their old values: {}",
-            back.join(", ")
-        ));
-    }
-    Ok(difference)
 }
 
 /// The status once the operator has found nothing against the rebuild.
@@ -220,7 +146,10 @@ async fn checked(subject: &Subject<'_>, object: &TableRebuild) -> Result<TableRe
             {
                 return Err(Stop::Refused("the operator is too old for this option; upgrade it".to_owned()));
             }
-            Some(status) if is_suspended(status) => return Ok(status.clone()),
+            // An equal command may have resumed it meanwhile.
+            Some(status) if is_suspended(status) || is_unchanged(status) || !now.spec.suspend => {
+                return Ok(status.clone());
+            }
             Some(status) if status.outcome.is_some() => {
                 let writers: String =
                     status.writers.iter().map(|writer| format!("\nWriter: {writer}")).collect();

@@ -1,15 +1,15 @@
 //! Finds the table that the command line means, with its rebuilds and publications.
 
-use super::{Args, has_ended};
-use crate::api::{ExtendedPublication, PublicationCluster, TableRebuild};
-use crate::cli::named;
+use super::Args;
+use crate::api::{ExtendedPublication, TableRebuild};
 use crate::cli::printed::shell_word;
 use crate::cli::publish::Place;
 use crate::cli::submit::{Kube, Stop};
-use crate::cli::target::{Table, Wanted, qualified};
+use crate::cli::target::{Table, Wanted, qualified, split};
+use crate::cli::{clusters, named};
 use crate::loader::{Session, Target, locate};
+use kube::ResourceExt;
 use kube::api::{ListParams, Patch, PatchParams};
-use kube::{Api, ResourceExt};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::io::IsTerminal;
@@ -42,12 +42,9 @@ impl<'a> Subject<'a> {
             Err(_) if args.lift => Vec::new(),
             all => all?,
         };
-        let of = |object: &TableRebuild| Table::of(&crate::cluster_access::rebuild::publication(object));
-        let known = rebuilds.iter().map(of).chain(publications.iter().map(|it| Table::of(it))).collect();
-        let table = table(args, &kube, &known).await?;
+        let table = table(args, &kube, &Table::all(&publications, &rebuilds)).await?;
         publications.retain(|object| Table::of(object) == table);
-        let own = rebuilds.into_iter().filter(|object| of(object) == table);
-        let latest = own.max_by_key(|object| (!has_ended(object), object.creation_timestamp()));
+        let latest = table.latest_rebuild(&rebuilds).cloned();
         // A terminal that closes at the question means no. Without a terminal, `nohup` keeps its effect.
         kube.catch_signals(std::io::stdin().is_terminal().then(SignalKind::hangup))?;
         Ok(Self { args, kube, table, latest, publications })
@@ -77,15 +74,15 @@ impl<'a> Subject<'a> {
 
     /// Gives the command that finds this rebuild again.
     pub(super) fn command(&self) -> String {
-        format!(
-            "publication-operator rebuild {} -n {}",
-            shell_word(&self.table.name()),
-            self.kube.namespace()
-        )
+        command("rebuild", &self.table, self.kube.namespace())
     }
 }
 
-/// Looks among the tables that the namespace's objects name, and then asks ClickHouse.
+pub(super) fn command(name: &str, table: &Table, namespace: &str) -> String {
+    format!("publication-operator {name} {} -n {namespace}", shell_word(&table.name()))
+}
+
+/// Looks among the tables that the namespace's objects name, and then asks ClickHouse if there is a login.
 async fn table(args: &Args, kube: &Kube, known: &BTreeSet<Table>) -> Result<Table, Stop> {
     let (name, namespace) = (&args.target, kube.namespace());
     let cluster = args.cluster.as_ref().map(|cluster| qualified(cluster, namespace));
@@ -93,48 +90,29 @@ async fn table(args: &Args, kube: &Kube, known: &BTreeSet<Table>) -> Result<Tabl
     if let Some(table) = wanted.only(known.iter().filter(|it| wanted.matches(it)).cloned().collect())? {
         return Ok(table);
     }
+    let starts_without_login = args.has_change() && !args.connection.has_login();
     let names = match args.connection.session_for("the candidate is created") {
+        _ if starts_without_login => vec![split(name, wanted.database).map_err(Stop::Refused)?],
         Ok(session) if !args.lift => locate(&session, wanted.database, name).await?,
         Err(stop) if args.has_change() => return Err(stop),
         _ => Vec::from_iter(wanted.as_written()),
     };
+    // The namespace's only cluster is no guess if a login says what servers are meant, or if nothing is started.
+    let used = BTreeSet::from_iter(known.iter().map(|it| &it.cluster));
+    let usual = used.first().copied().filter(|_| used.len() == 1 && !starts_without_login);
     let mut tables = BTreeSet::new();
     for (database, target) in names {
         let cluster = match &wanted.cluster {
             Some(cluster) => cluster.clone(),
-            None => infer_cluster(kube, known, &database, &target).await?,
+            None => clusters::for_author(kube.client(), namespace, &database, Some(&target))
+                .await
+                .or_else(|stop| usual.cloned().ok_or(stop))?,
         };
         tables.insert(Table { cluster, database, target });
     }
     wanted.only(tables)?.ok_or_else(|| {
         Stop::Refused(format!(
             "found no table {name}. Write it as DATABASE.TABLE, and check the namespace ({namespace}) and your ClickHouse user's grants"
-        ))
-    })
-}
-
-/// Takes the cluster of the table's own objects, or else that of the namespace's objects, or else the only one that exists.
-async fn infer_cluster(
-    kube: &Kube,
-    known: &BTreeSet<Table>,
-    database: &str,
-    target: &str,
-) -> Result<String, Stop> {
-    let own = known.iter().filter(|it| it.database == database && it.target == target);
-    let mut clusters = BTreeSet::from_iter(own.map(|it| it.cluster.clone()));
-    if clusters.is_empty() {
-        clusters.extend(known.iter().map(|it| it.cluster.clone()));
-    }
-    if clusters.is_empty()
-        && let Ok(all) =
-            Api::<PublicationCluster>::all(kube.client().clone()).list(&ListParams::default()).await
-    {
-        clusters
-            .extend(all.iter().map(|it| format!("{}/{}", it.namespace().unwrap_or_default(), it.name_any())));
-    }
-    clusters.pop_first().filter(|_| clusters.is_empty()).ok_or_else(|| {
-        Stop::Refused(format!(
-            "cannot tell which PublicationCluster has {database}.{target}. Pass --cluster NAMESPACE/NAME"
         ))
     })
 }

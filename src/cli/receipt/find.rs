@@ -23,9 +23,26 @@ pub(super) async fn receipt(args: &Args) -> Result<Receipt, Failure> {
     if let Ok(operation) = Digest::try_from(args.name.clone()) {
         return of_operation(&client, beside.unwrap_or(&namespace), operation).await.map(one);
     }
-    match named::find(&client, &namespace, &args.name).await? {
-        Some(Named::Publication(object)) => of_object(&client, beside, &object).await.map(one),
-        Some(Named::Set(set)) => {
+    let found = match named::find(&client, &namespace, &args.name).await? {
+        Some(found) => found,
+        // The name of a deleted publication goes before that of a table.
+        None => match of_nobody(&client, beside.unwrap_or(&namespace), (&namespace, &args.name)).await {
+            Err(error) if named::may_be_a_table(&args.name) => {
+                let mut own =
+                    named::of_table(&client, &namespace, |it| it.name() == args.name).await?.publications;
+                own.retain(|it| {
+                    it.status
+                        .iter()
+                        .any(|status| status.outcome.is_some() && status.authority_version.is_some())
+                });
+                named::newest(&client, &own).await?.ok_or(error)?
+            }
+            receipt => return receipt,
+        },
+    };
+    match found {
+        Named::Publication(object) => of_object(&client, beside, &object).await.map(one),
+        Named::Set(set) => {
             let mut tables = Vec::new();
             for (table, object) in set.spec.tables.iter().zip(set.tables()) {
                 let found = of_object(&client, beside, &object).await;
@@ -33,7 +50,6 @@ pub(super) async fn receipt(args: &Args) -> Result<Receipt, Failure> {
             }
             Ok(Receipt::Set(SetReceipt::of(tables)))
         }
-        None => of_nobody(&client, beside.unwrap_or(&namespace), (&namespace, &args.name)).await,
     }
 }
 

@@ -21,7 +21,7 @@ use std::process::ExitCode;
 /// Arguments of `receipt`.
 #[derive(Debug, ClapArgs)]
 pub struct Args {
-    /// Name of the ClusterPublication or PublicationSet, or an operation id (64 hex digits). Write set/NAME if both kinds have this name.
+    /// DATABASE.TABLE for its last publication, the name of a ClusterPublication or PublicationSet, or an operation id (64 hex digits). Write set/NAME if both kinds have this name.
     name: String,
     /// Namespace of the object. Defaults to the namespace of the kubeconfig context.
     #[arg(short, long)]

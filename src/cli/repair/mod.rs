@@ -31,7 +31,7 @@ pub(super) const EXIT_CODES: &str = "Exit code: 0 repaired, 1 refused or not con
 #[derive(Debug, ClapArgs)]
 #[command(group = ArgGroup::new("direction").required(true), group = ArgGroup::new("subject").required(true))]
 pub(super) struct Args {
-    /// Name of the ClusterPublication, or of a PublicationSet for its first blocked table. If the object is gone, use --cluster, --database and --target.
+    /// DATABASE.TABLE, or the name of a ClusterPublication, or that of a PublicationSet for its first blocked table.
     #[arg(group = "subject")]
     name: Option<String>,
     /// Make every replica serve the new table, then clean up as usual.
@@ -40,14 +40,14 @@ pub(super) struct Args {
     /// Make every replica serve the old table. The publication fails, and the new table is kept.
     #[arg(long, group = "direction")]
     revert: bool,
-    /// The PublicationCluster, instead of NAME.
-    #[arg(long, group = "subject", requires_all = ["database", "target"], value_name = "[NAMESPACE/]NAME", value_parser = submit::cluster)]
+    /// The PublicationCluster of the table. Needed only if several fit.
+    #[arg(long, value_name = "[NAMESPACE/]NAME", value_parser = submit::cluster)]
     cluster: Option<ClusterRef>,
-    /// Database of the target table, with --cluster.
-    #[arg(long, conflicts_with = "name")]
+    /// Database of the table. Needed only if either name has a dot.
+    #[arg(long, value_name = "NAME")]
     database: Option<String>,
-    /// Name of the target table, with --cluster.
-    #[arg(long, conflicts_with = "name")]
+    /// The table's name without its database.
+    #[arg(long, group = "subject", requires = "database", hide = true)]
     target: Option<String>,
     /// Namespace of the ClusterPublication, or of --cluster. Defaults to the namespace of the kubeconfig context.
     #[arg(short, long)]

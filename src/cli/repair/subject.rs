@@ -2,9 +2,11 @@
 
 use super::Args;
 use crate::api::{ClusterPublication, ExtendedPublication, ExtendedSet};
-use crate::cli::Failure;
+use crate::cli::access::stated;
 use crate::cli::inspect::Cluster;
 use crate::cli::named::{self, Named};
+use crate::cli::target::{Table, qualified, split};
+use crate::cli::{Failure, clusters};
 use kube::{Client, ResourceExt};
 use publication_protocol::adjudicate::SlotName;
 use publication_protocol::code::ErrorCode;
@@ -12,9 +14,6 @@ use publication_protocol::finding::Finding;
 use publication_protocol::record::{Extension, Record};
 use publication_protocol::rule::Rule;
 use publication_protocol::verdict::Afresh;
-
-/// The operator may write the record while we read the replicas.
-const LOOKS_MAX: usize = 3;
 
 pub(super) struct Subject {
     pub(super) cluster: Cluster,
@@ -26,32 +25,26 @@ pub(super) struct Subject {
 impl Subject {
     pub(super) async fn of(args: &Args) -> Result<Self, Failure> {
         let (client, namespace) = args.access.connect(args.namespace.as_ref()).await?;
-        let publication = match &args.name {
-            Some(name) => Some(publication(&client, &namespace, name).await?),
-            None => None,
+        let publication = match (&args.name, &args.database) {
+            (Some(name), None) => publication(&client, &namespace, name).await?,
+            _ => None,
         };
-        let (cluster, database, target) = match (&publication, &args.cluster, &args.database, &args.target) {
-            (Some(ClusterPublication { spec, .. }), ..) => (&spec.cluster_ref, &spec.database, &spec.target),
-            (None, Some(cluster), Some(database), Some(target)) => (cluster, database, target),
-            _ => {
-                return Err(
-                    "give the name of a ClusterPublication, or --cluster, --database and --target".into()
-                );
-            }
+        let given = args.cluster.as_ref().map(|cluster| qualified(cluster, &namespace));
+        let table = match &publication {
+            Some(object) => Table::of(object),
+            None => table(args, &client, given.clone()).await?,
         };
+        if given.is_some_and(|given| given != table.cluster) {
+            return Err(format!("--cluster: this publication is on {}", table.cluster).into());
+        }
+        let cluster = table.cluster_ref();
         let cluster = Cluster::connect(client, cluster.namespace_or(&namespace), &cluster.name).await?;
-        Ok(Self { slot: cluster.slot(database, target)?, cluster, publication })
+        Ok(Self { slot: cluster.slot(&table.database, &table.target)?, cluster, publication })
     }
 
     /// The record, the queue and every replica.
     pub(super) async fn look(&self) -> Result<(Afresh, Extension), Finding> {
-        let mut seen = self.cluster.look(&self.slot).await;
-        for _ in 1..LOOKS_MAX {
-            if seen.as_ref().is_err_and(|finding| finding.code == ErrorCode::CasConflict) {
-                seen = self.cluster.look(&self.slot).await;
-            }
-        }
-        seen?.ok_or_else(|| {
+        self.cluster.look(&self.slot).await?.ok_or_else(|| {
             let SlotName { database, target, .. } = &self.slot;
             refusal(format!("{database}.{target} has no Keeper record, so there is nothing to repair"))
         })
@@ -72,15 +65,39 @@ impl Subject {
     }
 }
 
-async fn publication(client: &Client, namespace: &str, name: &str) -> Result<ClusterPublication, Failure> {
-    match named::find(client, namespace, name).await? {
-        Some(Named::Publication(object)) => Ok(*object),
-        Some(Named::Set(set)) => Ok(table_to_repair(&set).ok_or_else(|| {
+async fn table(args: &Args, client: &Client, cluster: Option<String>) -> Result<Table, Failure> {
+    let (database, target) = match args.database.clone().zip(args.target.clone()) {
+        Some(names) => names,
+        None => split(args.name.as_deref().unwrap_or_default(), args.database.as_deref())?,
+    };
+    let cluster = match cluster {
+        Some(cluster) => cluster,
+        None => {
+            clusters::for_platform(client, stated(args.namespace.as_ref()).as_deref(), Some(&database))
+                .await?
+        }
+    };
+    Ok(Table { cluster, database, target })
+}
+
+/// Gives None if the name is that of a table.
+async fn publication(
+    client: &Client,
+    namespace: &str,
+    name: &str,
+) -> Result<Option<ClusterPublication>, Failure> {
+    let (found, may_be_a_table) = (named::find(client, namespace, name).await, named::may_be_a_table(name));
+    // The verdict role may not read publications.
+    let found = if may_be_a_table { named::unless_unavailable(found) } else { found };
+    match found? {
+        Some(Named::Publication(object)) => Ok(Some(*object)),
+        Some(Named::Set(set)) => Ok(Some(table_to_repair(&set).ok_or_else(|| {
             format!("set/{} has finished or has not started, so there is nothing to repair", set.name_any())
-        })?),
+        })?)),
+        None if may_be_a_table => Ok(None),
         None => Err(format!(
             "there is no ClusterPublication {namespace}/{name}, and no such PublicationSet. Use -n to choose the namespace. \
-             If it was deleted, use --cluster, --database and --target"
+             If it was deleted, name its table as DATABASE.TABLE"
         )
         .into()),
     }

@@ -3,15 +3,15 @@
 use super::Failure;
 use super::changes::seconds;
 use super::live::{Size, fitted};
-use super::screen::{error_part, stuck_part, warning_part};
+use super::screen::{error_part, is_checking, stuck_part, warning_part};
 use super::view::View;
 use super::watch::{Followed, Shown, Viewer};
 use crate::api::{ChangeStatus, ClusterPublication, Outcome};
 use crate::cli::audit::{AuditView, change_rows};
 use crate::cli::output::{CLEAR_LINE, columns, for_people, put, screen};
 use crate::cli::printed::shell_word;
+use crate::cli::target::split;
 use kube::ResourceExt;
-use publication_protocol::code::ErrorCode;
 use std::time::{Duration, Instant};
 
 /// Most waits are over sooner, and are not worth lines that stay on the screen.
@@ -46,7 +46,7 @@ impl<K: Followed> Viewer<K> for Brief<K> {
         if wait != self.wait.0 {
             self.wait = (wait, Some(Instant::now() + EXPLAIN_AFTER));
         }
-        let is_checking = self.wait.0.as_deref() == Some(ErrorCode::ChecksRunning.as_str());
+        let is_checking = is_checking(view);
         let due = self.wait.1.take_if(|at| !is_checking && *at <= Instant::now());
         let explained = due.map(|_| screen(&(error_part(view) + &stuck_part(view)))).unwrap_or_default();
         let doing = match (&self.wait.0, &view.replicas_committed) {
@@ -88,9 +88,12 @@ fn summary<K: Followed>(object: &K, counted: Option<&ChangeStatus>, evolved: boo
                 let (spec, id) = (&table.spec, whole.operation.as_deref().unwrap_or_default());
                 let cluster =
                     format!("{}/{}", spec.cluster_ref.namespace_or(&namespace), spec.cluster_ref.name);
-                let [target, database] = [&spec.target, &spec.database].map(|name| shell_word(name));
+                let mut table = shell_word(&whole.target);
+                if split(&whole.target, None).is_err() {
+                    table += &format!(" --database {}", shell_word(&spec.database));
+                }
                 let evolve = if evolved { " --evolve" } else { "" };
-                format!("{target} --database {database} --cluster {cluster} --to {id:.12}{evolve}")
+                format!("{table} --cluster {cluster} --to {id:.12}{evolve}")
             }
             _ => format!("set/{name}"),
         };

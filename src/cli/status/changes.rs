@@ -1,6 +1,6 @@
 //! What happens while a publication is watched, a line for each change, as the demo tells it.
 
-use super::screen::{error_part, place, stuck, stuck_part, warning_part};
+use super::screen::{error_part, is_checking, place, stuck, stuck_part, warning_part};
 use super::view::View;
 use crate::api::ReplicaStatus;
 use std::time::Duration;
@@ -32,8 +32,12 @@ pub fn change(after: Duration, before: Option<&View>, now: &View) -> Option<Chan
     let mut news = members(before.map_or(&[][..], |view| &view.replicas), &now.replicas);
     let mut notes = String::new();
     if let Some(error) = now.error.as_ref().filter(|_| before.is_none_or(|view| view.error != now.error)) {
-        news.push(error.code.clone());
-        notes.push_str(&error_part(now));
+        if is_checking(now) {
+            news.push("running the checks".to_owned());
+        } else {
+            news.push(error.code.clone());
+            notes.push_str(&error_part(now));
+        }
     }
     if let Some((cause, _)) = stuck(now).filter(|_| before.is_none_or(|view| stuck(view) != stuck(now))) {
         news.push(format!("stuck: {cause}"));

@@ -3,28 +3,30 @@
 pub(super) mod brief;
 pub mod changes;
 pub mod live;
+mod report;
 pub mod screen;
 pub(super) mod set;
 pub mod view;
 pub(super) mod watch;
 
 use super::access::Access;
-use super::audit::{AuditView, Audited};
 use super::named::{self, Named};
-use super::output::{COULD_NOT_TELL, Format, could_not_tell, tell};
+use super::output::{COULD_NOT_TELL, Format, could_not_tell};
 use super::placement;
-use crate::api::Outcome;
+use super::target::{self, has_ended};
+use crate::api::{Outcome, TableRebuild};
 use crate::cli::block_on;
 use clap::Args as ClapArgs;
-use kube::{Api, Client};
+use kube::{Api, Client, ResourceExt};
+use report::Report;
 use std::process::ExitCode;
-use watch::{Followed, Shown};
+use watch::Followed;
 
 /// Arguments.
 #[derive(Debug, ClapArgs)]
 pub struct Args {
-    /// Name of the ClusterPublication, PublicationSet or TablePlacement. Write set/NAME or tpl/NAME if several have it.
-    /// Any other name is taken as TABLE or DATABASE.TABLE, and shows the newest publication of that table.
+    /// DATABASE.TABLE or TABLE, for its newest publication and its rebuild. Or the name of a ClusterPublication, PublicationSet,
+    /// TablePlacement or TableRebuild. Write set/NAME, tpl/NAME or rebuild/NAME if several have it.
     name: String,
     /// Namespace of the object. Defaults to the namespace of the kubeconfig context.
     #[arg(short, long)]
@@ -53,6 +55,7 @@ pub(super) fn main(args: &Args) -> ExitCode {
     }
 }
 
+/// Gives the outcome that a watch has ended with.
 async fn show(args: &Args) -> Result<Option<Outcome>, Failure> {
     let (client, namespace) = args.access.connect(args.namespace.as_ref()).await?;
     let missing = || {
@@ -66,44 +69,52 @@ async fn show(args: &Args) -> Result<Option<Outcome>, Failure> {
         Some(_) => None,
         None => named::find(&client, &namespace, &args.name).await?,
     };
-    let found = match found {
-        Some(found) => found,
+    let (found, rebuild) = match found {
+        Some(found) => (Some(found), None),
         None => {
             let api = Api::namespaced(client.clone(), &namespace);
-            if placement::status::show(&api, &args.name, args.output, args.watch).await? {
+            if named::odd_character(&args.name).is_none()
+                && placement::status::show(&api, &args.name, args.output, args.watch).await?
+            {
                 return Ok(Some(Outcome::Succeeded));
             }
-            named::newest_of_table(&client, &namespace, &args.name).await?.ok_or_else(missing)?
+            of_table_or_rebuild(args, at).await?
         }
     };
-    match found {
-        Named::Publication(object) if args.watch => watched(args, at, object.as_ref(), missing).await,
-        Named::Set(set) if args.watch => watched(args, at, set.as_ref(), missing).await,
-        Named::Publication(object) => {
-            let shown = Audited { report: object.shown(), audit: AuditView::of(object.status.as_ref()) };
-            let queries = match shown.audit.checks.iter().any(|check| check.result == "Failed") {
-                true => {
-                    super::offenders::queries(
-                        &client,
-                        &namespace,
-                        &kube::ResourceExt::name_any(&*object),
-                        None,
-                    )
-                    .await
-                }
-                false => String::new(),
-            };
-            tell(&shown, args.output, |shown| {
-                shown.audit.within(&shown.report.screen(), "Conditions") + &queries
-            })?;
-            Ok(shown.report.outcome)
+    match (found, rebuild) {
+        (None, None) => Err(missing()),
+        (found, Some(rebuild)) if args.watch => {
+            report::watch_rebuild(&client, found, rebuild, args.output).await
         }
-        Named::Set(set) => {
-            let shown = set.shown();
-            tell(&shown, args.output, Shown::screen)?;
-            Ok(shown.whole().outcome)
+        (Some(Named::Publication(object)), _) if args.watch => {
+            watched(args, at, object.as_ref(), missing).await
+        }
+        (Some(Named::Set(set)), _) if args.watch => watched(args, at, set.as_ref(), missing).await,
+        (found, rebuild) => {
+            Report::new(found.as_ref(), rebuild.as_ref()).tell(&client, args.output).await.map(|()| None)
         }
     }
+}
+
+async fn of_table_or_rebuild(
+    args: &Args,
+    (client, namespace): (&Client, &str),
+) -> Result<(Option<Named>, Option<TableRebuild>), Failure> {
+    let own = named::of_table(client, namespace, |table| table.is_called(&args.name)).await?;
+    if let Some(newest) = target::newest(&own.publications) {
+        let rebuild = own.rebuild.filter(|rebuild| {
+            let is_its_own = named::publication_name(rebuild) == named::shown(newest);
+            let is_last = is_its_own || rebuild.creation_timestamp() >= newest.creation_timestamp();
+            // A watch has one exit code, which is the publication's unless a later rebuild runs.
+            if args.watch { is_last && !has_ended(rebuild) } else { is_last || !has_ended(rebuild) }
+        });
+        return Ok((named::newest(client, &own.publications).await?, rebuild));
+    }
+    if own.rebuild.is_some() {
+        return Ok((None, own.rebuild));
+    }
+    let Some(rebuild) = named::rebuild(client, namespace, &args.name).await? else { return Ok((None, None)) };
+    Ok((named::publication_of(client, &rebuild).await?, Some(rebuild)))
 }
 
 async fn watched<K: Followed>(

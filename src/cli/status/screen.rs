@@ -5,6 +5,7 @@ use crate::api::{ConditionType, Outcome, ReplicaStatus, StatementStatus};
 use crate::cli::named;
 use crate::cli::output::{columns, wrapped};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use publication_protocol::code::ErrorCode;
 
 const WIDTH: usize = 110;
 
@@ -33,9 +34,17 @@ pub(super) fn title(view: &View) -> String {
     format!("{}: {}\n", view.publication, named::effect(&view.candidate, &view.target))
 }
 
+/// The status has running checks in its error field, although nothing is wrong.
+pub(super) fn is_checking(view: &View) -> bool {
+    view.error.as_ref().is_some_and(|error| error.code == ErrorCode::ChecksRunning.as_str())
+}
+
 /// The error, and what a person does about it.
 pub(super) fn error_part(view: &View) -> String {
     let Some(error) = &view.error else { return String::new() };
+    if is_checking(view) {
+        return format!("Running the checks\n{}", wrapped("  ", &error.message, WIDTH));
+    }
     let mut out = format!("{}\n{}", error.code, wrapped("  ", &error.message, WIDTH));
     if let Some(remedy) = &error.remedy {
         out.push_str(&wrapped("  ", &format!("-> {remedy}"), WIDTH));

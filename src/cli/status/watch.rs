@@ -133,7 +133,7 @@ pub(in crate::cli) async fn follow<K: Followed>(
 }
 
 /// A refusal stays one; a server that is gone comes back.
-fn passes(error: &Error) -> bool {
+pub(super) fn passes(error: &Error) -> bool {
     let (Error::InitialListFailed(cause) | Error::WatchStartFailed(cause) | Error::WatchFailed(cause)) =
         error
     else {

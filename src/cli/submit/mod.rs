@@ -56,6 +56,12 @@ impl From<Failure> for Stop {
     }
 }
 
+impl From<Stop> for Failure {
+    fn from((Stop::Refused(why) | Stop::Unknown(why)): Stop) -> Self {
+        why.into()
+    }
+}
+
 impl From<kube::Error> for Stop {
     fn from(error: kube::Error) -> Self {
         match &error {
@@ -120,11 +126,10 @@ impl<K> Deref for Submission<'_, K> {
 }
 
 impl<'a, K: Followed> Submission<'a, K> {
-    /// `options` give the cluster, the invocation id and the deadline. `more` is whatever else tells two requests apart.
+    /// `options` give the invocation id and the deadline. `more` is whatever else tells two requests apart.
     pub(super) async fn new(options: &'a Options, mut spec: Spec, more: &[&str]) -> Result<Self, Stop> {
         let mut kube = Kube::connect(&options.access, options.namespace.as_ref()).await?;
         kube.catch_signals(None)?;
-        spec.cluster_ref = Some(options.cluster.clone());
         spec.invocation_id.clone_from(&options.invocation_id);
         spec.admission_deadline_seconds = options.deadline.map(|deadline| deadline.as_secs());
         let request = Canonical::new("request").text(&spec.to_json().to_string());

@@ -12,12 +12,6 @@ const HEADING: &str = "Scheduling";
 #[derive(Debug, Args)]
 #[group(skip)]
 pub(in crate::cli) struct Options {
-    /// The PublicationCluster. Without NAMESPACE it is in the namespace of the publication.
-    #[arg(long, value_name = "[NAMESPACE/]NAME", value_parser = cluster)]
-    pub cluster: ClusterRef,
-    /// Database of the target.
-    #[arg(long, value_name = "NAME")]
-    pub database: String,
     /// Namespace of the ClusterPublication. Defaults to the namespace of the kubeconfig context.
     #[arg(short, long)]
     pub namespace: Option<String>,

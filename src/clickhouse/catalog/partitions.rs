@@ -1,7 +1,6 @@
 //! T: reads the partitions of each member. Numbers only: the protocol judges.
 
-use crate::clickhouse::ddl::partitions::names;
-use crate::clickhouse::engine::{Engine, LOOSE_DIMENSIONS};
+use crate::clickhouse::ddl::partitions::{all_know, names};
 use crate::clickhouse::rows::rows;
 use crate::clickhouse::sql::partitions as sql;
 use crate::clickhouse::transport::Endpoint;
@@ -12,6 +11,7 @@ use publication_protocol::admission::partitions::{
 use publication_protocol::identity::ServerUuid;
 use publication_protocol::ports::ReadFailure;
 use publication_protocol::sqltext::TableName;
+use publication_protocol::unstable::{Engine, LOOSE_DIMENSIONS};
 
 /// Name, engine, `engine_full`, storage policy, three keys, and the definition with the sampling key.
 type FoundTable = (String, String, String, String, String, String, String, (String, String));
@@ -88,13 +88,6 @@ pub(super) async fn read(connection: &Connection, ask: &PartitionAsk) -> Partiti
         }
     }
     answer
-}
-
-/// A `Replicated` database runs one CREATE on every server, and stalls on one that lacks a table setting.
-async fn all_know(connection: &Connection, setting: &str) -> bool {
-    let query = sql::table_setting(setting);
-    let (known, failures) = connection.at_each(|endpoint| names(connection, endpoint, &query)).await;
-    failures.is_empty() && known.iter().all(|names| !names.is_empty())
 }
 
 async fn member(

@@ -6,11 +6,12 @@ use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
 use publication_protocol::authority::local::Local;
 use publication_protocol::ports::ReadFailure;
+use publication_protocol::sqltext::TableName;
 
 /// Without it, newer servers stop a statement at the first partition that the source lacks.
 const EMPTY_SOURCE: &str = "allow_replace_partition_from_empty_source";
 const ZONE: &str = "session_timezone";
-const FLATTEN: &str = "flatten_nested";
+pub(in crate::clickhouse) const FLATTEN: &str = "flatten_nested";
 
 rows! {
     /// [`sql::zones`], [`sql::zoneless_column`], [`sql::changeable`]
@@ -33,27 +34,37 @@ pub(super) async fn settings(
     endpoint: &Endpoint,
     statement: &Local,
 ) -> Result<Vec<(String, String)>, ReadFailure> {
-    let mut zone = String::new();
-    let known = match statement {
+    match statement {
         Local::ReplacePartitions { .. } => {
-            names(connection, endpoint, &sql::changeable(&[EMPTY_SOURCE], false)).await?
+            let known = names(connection, endpoint, &sql::changeable(&[EMPTY_SOURCE], false)).await?;
+            Ok(known.into_iter().map(|name| (name, "1".to_owned())).collect())
         }
         Local::CreateTwin { of, uuid, .. } => {
-            let query = sql::changeable(&[ZONE, FLATTEN], true);
-            let mut known = names(connection, endpoint, &query).await?;
-            // A Replicated database passes text and settings on to its other replicas, which may run another version.
-            for other in connection.endpoints().iter().filter(|_| uuid.is_none()) {
-                let its = names(connection, other, &query).await?;
-                known.retain(|name| its.contains(name));
-            }
-            let column = names(connection, endpoint, &sql::zoneless_column(of)).await?;
-            if !column.is_empty() {
-                zone = names(connection, endpoint, &sql::zones(of, &column)).await?.concat();
-            }
-            known
+            settings_of_a_copy(connection, endpoint, of, uuid.is_none()).await
         }
-        _ => Vec::new(),
-    };
+        _ => Ok(Vec::new()),
+    }
+}
+
+/// Under these settings, the server accepts the definition of this table again, and gives it the same meaning.
+pub(in crate::clickhouse) async fn settings_of_a_copy(
+    connection: &Connection,
+    endpoint: &Endpoint,
+    of: &TableName,
+    in_replicated_database: bool,
+) -> Result<Vec<(String, String)>, ReadFailure> {
+    let query = sql::changeable(&[ZONE, FLATTEN], true);
+    let mut known = names(connection, endpoint, &query).await?;
+    // A Replicated database passes text and settings on to its other replicas, which may run another version.
+    for other in connection.endpoints().iter().filter(|_| in_replicated_database) {
+        let its = names(connection, other, &query).await?;
+        known.retain(|name| its.contains(name));
+    }
+    let column = names(connection, endpoint, &sql::zoneless_column(of)).await?;
+    let mut zone = String::new();
+    if !column.is_empty() {
+        zone = names(connection, endpoint, &sql::zones(of, &column)).await?.concat();
+    }
     let with_value = |name: String| {
         let value = match name.as_str() {
             ZONE => &zone,
@@ -63,4 +74,11 @@ pub(super) async fn settings(
         (name, value.to_owned())
     };
     Ok(known.into_iter().map(with_value).collect())
+}
+
+/// A `Replicated` database runs one CREATE on every server, and stalls on one that lacks a table setting.
+pub(in crate::clickhouse) async fn all_know(connection: &Connection, setting: &str) -> bool {
+    let query = sql::table_setting(setting);
+    let (known, failures) = connection.at_each(|endpoint| names(connection, endpoint, &query)).await;
+    failures.is_empty() && known.iter().all(|names| !names.is_empty())
 }

@@ -9,6 +9,7 @@ pub(crate) use super::sql::rebuild::late_rows;
 use super::authority::Authority;
 use super::catalog::MemberCatalog;
 use super::ddl::DistributedDdl;
+use super::ddl::partitions::{all_know, settings_of_a_copy};
 use super::rows::Read;
 use super::sql::rebuild::{self as sql, merged, rows, sums};
 use super::sql::{Inner, Sql};
@@ -29,8 +30,9 @@ use publication_protocol::identity::{Names, Random, ServerUuid};
 use publication_protocol::ports::{Catalog, ControlTable, Ddl, Environment, ReadFailure, Silence};
 use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::rebuild::{
-    Background, Both, Change, Column, Comparison, Description, Effort, Ends, Logged, Method, Mutation, Order,
-    Past, QUERY_PREFIX, Question, Reading, RebuildPort, Statement, Table, Tally, View, Writer, Writes,
+    Background, Both, Change, Column, Comparison, Description, Effort, Ends, Logged, Method, Mutation,
+    NewTable, Order, Past, QUERY_PREFIX, Question, Reading, RebuildPort, Statement, Table, Tally, View,
+    Writer, Writes,
 };
 use publication_protocol::unstable::server_error::*;
 use serde::de::DeserializeOwned;
@@ -167,9 +169,20 @@ impl Servers<'_> {
         try_join_all(Vec::from_iter(reads)).await
     }
 
+    async fn settings_to_create(
+        &self,
+        new: &NewTable,
+        server: &ServerUuid,
+    ) -> Result<Vec<(String, String)>, ReadFailure> {
+        let user = self.user.as_ref().ok_or(ReadFailure::Credentials)?;
+        let endpoint = self.connection.endpoint_of(server).await.ok_or(ReadFailure::Unavailable)?;
+        Ok(pinned::creating(new, settings_of_a_copy(user, endpoint, &new.target, new.uuid.is_none()).await?))
+    }
+
     async fn send_one(&self, order: &Order) -> LocalOutcome {
         let (user, timeouts) = (self.user.as_ref(), self.connection.timeouts());
-        let mut all = settings::read(LONG, timeouts.ddl_wait);
+        let creating;
+        let mut all: Vec<(&str, String)> = settings::read(LONG, timeouts.ddl_wait);
         all.push(("query_id", order.query_id.clone()));
         let (connection, statement, limit) = match &order.statement {
             Statement::Set { table, mark, value } => {
@@ -183,6 +196,18 @@ impl Servers<'_> {
             Statement::Rows { method, change: Change::Delete(deletion), until_seconds } => {
                 all.extend(pinned::deleting());
                 (user, rows::delete(method, deletion, &order.server, *until_seconds), timeouts.mutation)
+            }
+            Statement::Create(new) => {
+                creating = match self.settings_to_create(new, &order.server).await.map_err(query_error) {
+                    Ok(settings) => settings,
+                    Err(QueryError::Code(code)) => return LocalOutcome::Failed(code),
+                    Err(_) => return LocalOutcome::NotSent,
+                };
+                all.extend(creating.iter().map(|(name, value)| (name.as_str(), value.clone())));
+                (user, sql::create(new), timeouts.mutation)
+            }
+            Statement::Drop(table) => {
+                (Some(self.connection.as_ref()), sql::drop_candidate(table), timeouts.mutation)
             }
             Statement::Flush(table) => (user, sql::flush(table), FLUSH_WAIT),
             // Unlike KILL QUERY, taking over the query's id needs no grant.
@@ -243,6 +268,10 @@ impl RebuildPort for Servers<'_> {
             first
         };
         Ok(all.into_iter().reduce(together).unwrap_or_default())
+    }
+
+    async fn has_table_setting(&self, name: &str) -> bool {
+        all_know(&self.connection, name).await
     }
 
     async fn flush_logs(&self) -> Vec<(String, LocalOutcome)> {

@@ -1,8 +1,9 @@
 //! Y-2: the settings of a rebuild's statements. Neither their result nor their memory depends on the profile or on the server's cores.
 
+use crate::clickhouse::ddl::partitions::FLATTEN;
 use crate::clickhouse::transport::heartbeat;
 use publication_protocol::identity::ServerUuid;
-use publication_protocol::unstable::rebuild::{Effort, Method};
+use publication_protocol::unstable::rebuild::{Effort, Method, NewTable};
 
 type Settings = Vec<(&'static str, String)>;
 
@@ -116,6 +117,17 @@ pub(super) fn altering() -> Settings {
         ("allow_suspicious_primary_key", 1),
         ("allow_suspicious_indices", 1),
     ])
+}
+
+/// Y-16: a copy of the target is allowed everything. What the author has added is not.
+pub(super) fn creating(new: &NewTable, mut of_a_copy: Vec<(String, String)>) -> Vec<(String, String)> {
+    of_a_copy.retain(|(name, _)| match name.as_str() {
+        FLATTEN => false,
+        "allow_suspicious_ttl_expressions" => !new.has_new_ttl,
+        name => !(new.has_new_elements && (name.contains("experimental") || name.starts_with("enable_"))),
+    });
+    let own = numbers(&[(FLATTEN, new.flattens_nested.into()), ("distributed_ddl_task_timeout", 0)]);
+    of_a_copy.into_iter().chain(own.into_iter().map(|(name, value)| (name.to_owned(), value))).collect()
 }
 
 pub(super) fn deleting() -> Settings {

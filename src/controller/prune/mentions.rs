@@ -48,7 +48,7 @@ pub(super) async fn read(
 }
 
 /// Tells the failed publications of this candidate, so that `tables` stops counting it. Nothing else depends on that.
-pub(super) async fn mark_pruned(shared: &Shared, cluster: &ExtendedCluster, names: &Names) {
+pub(in crate::controller) async fn mark_pruned(shared: &Shared, cluster: &ExtendedCluster, names: &Names) {
     for object in shared.caches.tables() {
         let is_it = object.spec.database == names.database && object.spec.candidate == names.candidate;
         if !is_it || !object.is_of(cluster) {

@@ -1,5 +1,5 @@
 //! The controller of `PublicationPrune`. It has its own watch, so a missing CRD or right stops nothing else.
 
-mod mentions;
+pub(super) mod mentions;
 pub(super) mod reconcile;
 mod site;

@@ -1,7 +1,7 @@
 //! Says which settings a deleted rebuild leaves on its tables. Without the PublicationCluster, the operator cannot reach them.
 
 use crate::api::{RebuildPhase, TableRebuild};
-use crate::cluster_access::rebuild::{cluster_of, variant};
+use crate::cluster_access::rebuild::{candidate, cluster_of, variant};
 use crate::kubernetes::events::{event, record};
 use kube::runtime::events::{EventType, Recorder};
 use kube::{Resource, ResourceExt};
@@ -26,7 +26,7 @@ fn note(object: &TableRebuild) -> Option<String> {
     let marks = format!(
         "{} on {database}.{target}{sources} and on the candidate {}, and {} on the candidate",
         Mark::Numbering.text(),
-        spec.candidate,
+        candidate(object),
         Mark::Hold.text()
     );
     let by_hand = if phase == RebuildPhase::Switching || status.paused_since.is_some() {

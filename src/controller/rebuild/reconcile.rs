@@ -7,6 +7,7 @@ use crate::clickhouse::rebuild::Servers;
 use crate::cluster_access::credentials::{Asker, connect};
 use crate::cluster_access::{no_cluster, rebuild};
 use crate::controller::log;
+use crate::controller::prune::mentions::mark_pruned;
 use crate::kubernetes::writes::{
     Finalizer, Guarded, MANAGER, Version, has_finalizer, set_finalizer, strict_post,
 };
@@ -176,6 +177,9 @@ async fn run(
     };
     let report =
         reporter.during((&servers, &request.names), is_called_off, pass(&servers, &request, memory)).await;
+    if std::mem::take(&mut memory.view.has_dropped_candidate) {
+        mark_pruned(shared, &cluster, &request.names).await;
+    }
     Ok(match report {
         Some(Report::Again(ms, why)) => Report::Again(ms, why.or(held)),
         Some(Report::Taken(other)) if orphan::is_gone(shared, &other.owner).await == Some(true) => {
@@ -184,6 +188,13 @@ async fn run(
                 Report::Again(ms, why) => Report::Again(ms, why),
                 _ => Report::Again(0, None),
             }
+        }
+        // The other one may yet end without a copy.
+        Some(Report::Taken(other)) if !other.has_begun() => {
+            let (namespace, name) = (&other.owner.namespace, &other.owner.name);
+            let message =
+                format!("waiting for TableRebuild {namespace}/{name} of this table to start or to end");
+            Report::Again(UNRESOLVED_MS, Some(Rule::Y3.waits(ErrorCode::AuthorityConflict, message)))
         }
         Some(report) => report,
         None => Report::Again(0, None),
@@ -214,7 +225,10 @@ fn readiness(publication: Option<&ExtendedPublication>) -> Readiness {
 /// Creates the publication as soon as the record names it, and again if somebody has deleted it.
 async fn ensure_publication(object: &TableRebuild, ctx: &Context, view: &View) -> kube::Result<()> {
     let (shared, publication) = (&ctx.shared, rebuild::publication(object));
-    let is_open = view.record.as_ref().is_some_and(|it| it.ending.is_none() && it.stage != Stage::Ended);
+    let is_open = view
+        .record
+        .as_ref()
+        .is_some_and(|it| it.has_begun() && it.ending.is_none() && it.stage != Stage::Ended);
     if !is_open || shared.caches.publications.get(&ObjectRef::from_obj(&publication)).is_some() {
         return Ok(());
     }

@@ -1,8 +1,9 @@
 //! The status of a TableRebuild, as a pure function of the old one and a pass.
 
 use crate::api::{
-    ConditionType, Cutover, ErrorStatus, MESSAGE_BYTES_MAX, Outcome, REBUILD_WRITERS_MAX, Reason,
-    RebuildComparison, RebuildPhase, TableRebuild, TableRebuildStatus, Word,
+    ConditionType, Cutover, ErrorStatus, MESSAGE_BYTES_MAX, Outcome, REBUILD_CHANGE_BYTES_MAX,
+    REBUILD_CHANGES_MAX, REBUILD_WRITERS_MAX, Reason, RebuildComparison, RebuildPhase, TableRebuild,
+    TableRebuildStatus, Word,
 };
 use crate::clickhouse::rebuild::late_rows as late_rows_query;
 use crate::kubernetes::conditions::{Conditions, cut};
@@ -80,6 +81,11 @@ pub(in crate::controller) fn project(
     if !view.warnings.is_empty() {
         status.warnings = view.warnings.iter().map(|warning| cut(warning, MESSAGE_BYTES_MAX)).collect();
     }
+    if !view.changes.is_empty() {
+        let (shown, more) = view.changes.split_at(view.changes.len().min(REBUILD_CHANGES_MAX - 1));
+        status.changes = shown.iter().map(|line| cut(line, REBUILD_CHANGE_BYTES_MAX)).collect();
+        status.changes.extend((!more.is_empty()).then(|| format!("and {} more", more.len())));
+    }
     if let Some(refused) = &view.refused_inserts {
         let mut most = Vec::from_iter(refused);
         most.sort_by_key(|(_, count)| Reverse(**count));
@@ -92,7 +98,8 @@ pub(in crate::controller) fn project(
     let lag = |since_ms: u64| Some((now.0.as_millisecond() - number(since_ms)?).max(0) / 1_000);
     status.lag_seconds = view.caught_up_ms.filter(|_| !has_ended).and_then(lag);
     if let Some(record) = record {
-        status.publication = Some(record.publication.clone());
+        status.publication = record.has_begun().then(|| record.publication.clone());
+        status.candidate = object.spec.candidate.is_none().then(|| record.names.candidate.clone());
         status.paused_since =
             record.paused_ms.and_then(|ms| Timestamp::from_second(number(ms / 1_000)?).ok()).map(Time);
         status.pause_milliseconds = record.pauses_ms.iter().copied().filter_map(number).collect();
@@ -141,6 +148,9 @@ pub(in crate::controller) fn project(
         Some(why) if status.paused_since.is_some() => (why.code.into(), &paused),
         None if status.paused_since.is_some() => (Word::Progressing.into(), &paused),
         Some(why) => (why.code.into(), &why.message),
+        None if ending(view) == Some(&Ending::Unchanged) => {
+            (Reason::UNCHANGED, "the table has this definition already, so nothing was copied")
+        }
         None if has_ended && record.is_some_and(|it| it.variant.runs_views()) => (
             Word::Published.into(),
             "every replica serves the new table, with what the views give for every row of their sources",

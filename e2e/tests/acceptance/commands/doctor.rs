@@ -126,7 +126,7 @@ async fn blocked(s: &mut Stage) -> Result<()> {
     expect(&text(&nowhere), &nowhere.status.code(), &Some(1))?;
     let lost = run(Path::new("no-such-kubeconfig"), &AT, "").await?;
     expect(&text(&lost), &lost.status.code(), &Some(3))?;
-    let usage = run(kubeconfig, &["doctor"], "").await?;
+    let usage = run(kubeconfig, &["doctor", "--cluster"], "").await?;
     expect(&text(&usage), &usage.status.code(), &Some(64))
 }
 

@@ -7,6 +7,7 @@ mod error_pages;
 mod options;
 mod planned;
 pub mod receipts;
+mod spellings;
 
 use crate::case::Case;
 
@@ -18,4 +19,5 @@ pub const AREA: &[&[Case]] = &[
     options::CASES,
     planned::CASES,
     receipts::CASES,
+    spellings::CASES,
 ];

@@ -23,6 +23,7 @@ pub async fn init((user, password): (&str, &str), args: &[&str], code: i32) -> R
         ("CLICKHOUSE_USER", user),
         ("CLICKHOUSE_PASSWORD", password),
         ("PUBLISHER_PASSWORD", NEW_PASSWORD),
+        ("REBUILDER_PASSWORD", NEW_PASSWORD),
     ]);
     let output = command.output().await.context("init")?;
     let all = text(&output);
@@ -59,8 +60,9 @@ async fn reads_and_refuses(s: &mut Stage) -> Result<()> {
     expect("targetWrites", &spec["targetWrites"], &json!("Refuse"))?;
     let all =
         ["--sql", "--partitions", "--dbt", "--sql-requests", "asked", "--database", "shop", "-n", "shop"];
-    let (sql, _) = init(login, &[&main[..], &all].concat(), 0).await?;
+    let (sql, _) = init(login, &[&main[..], &all, &["--rebuilds"]].concat(), 0).await?;
     contains(&sql, "OPTIMIZE ON `shop`.* TO `asked_author`")?;
+    contains(&sql, "CREATE USER IF NOT EXISTS `rebuilder`")?;
     for grant in sql.lines().filter(|line| line.starts_with("GRANT")) {
         expect(grant, &sql.matches(grant).count(), &1)?;
     }
@@ -71,16 +73,18 @@ async fn reads_and_refuses(s: &mut Stage) -> Result<()> {
     let with_login = entry.replace("://", "://admin:hunter2@");
     let proxy = FaultProxy::start_tls(0, first.http(), &Tls::new(false)?).await?;
     let private = proxy.url();
-    let refused: [(&[&str], i32, &str); 7] = [
+    let refused: [(&[&str], i32, &str); 9] = [
+        (&["--url", &entry, "--user", login.0, "--apply", "--sql"], 64, "cannot be used with"),
+        (&["--url", &entry, "--rebuilds", "--rebuilder", "publisher"], 64, "name another user"),
         (
             &["--endpoint", &entry],
             3,
-            "--cluster-name\n  again: 2 servers in 1 shard\n  main: 2 servers in 1 shard",
+            "--clickhouse-cluster\n  again: 2 servers in 1 shard\n  main: 2 servers in 1 shard",
         ),
         (&["--endpoint", &entry, "--cluster-name", "nope"], 3, "has no cluster nope\n  again"),
         (&["--endpoint", &nobody], 3, "the connection is refused"),
         (&["--endpoint", &private], 3, "not trusted, or is for another host; check --ca-file"),
-        (&["--endpoint", &with_login], 64, "--endpoint: give http://HOST:PORT"),
+        (&["--endpoint", &with_login], 64, "--url: give http://HOST:PORT"),
         (&[&main[..], &["--member", &entry, "--member", &direct[0]]].concat(), 3, "is the same server as"),
         (&[&main[..], &["--control-database", "other"]].concat(), 3, "already has a control table"),
     ];
@@ -94,5 +98,8 @@ async fn reads_and_refuses(s: &mut Stage) -> Result<()> {
         )?;
     }
     let (_, said) = init((login.0, "wrong"), &main, 3).await?;
-    contains(&said, "refused the user harness or its password; check --user, and CLICKHOUSE_PASSWORD")
+    contains(
+        &said,
+        "refused the user harness or its password; check --clickhouse-user, and CLICKHOUSE_PASSWORD",
+    )
 }

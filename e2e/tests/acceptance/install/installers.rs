@@ -64,6 +64,13 @@ impl Site {
         Ok(init(ADMIN, &[&["--endpoint", &url][..], &names, &access, more].concat(), code).await?.0)
     }
 
+    /// Adds rebuilds to what was set up by hand.
+    async fn apply(&self, s: &Stage, code: i32) -> Result<String> {
+        let kubeconfig = format!("--kubeconfig={}", s.env.control_plane.kubeconfig().display());
+        let secret = format!("--rebuilder-secret={}-rebuilder", self.name);
+        self.init(&["--apply", "--yes", "--rebuilds", &kubeconfig, &secret], code).await
+    }
+
     /// Runs the SQL on one server and the commands in the manifest's comments, then applies the manifest.
     async fn set_up(&self, s: &Stage) -> Result<Value> {
         let (sql, manifest) = (self.init(&["--sql"], 0).await?, self.init(&[], 0).await?);
@@ -209,6 +216,7 @@ async fn official(s: &mut Stage) -> Result<()> {
     site.set_up(s).await?;
     site.doctor_gives_the_snippet(s).await?;
     expect("the message of Ready", &site.add_snippets(s, &["keeper-map"]).await?.as_str(), &"")?;
+    contains(&site.apply(s, 0).await?, "add access[0].rebuildUser")?;
     site.publish(s).await
 }
 
@@ -222,6 +230,7 @@ async fn bitnami(s: &mut Stage) -> Result<()> {
         &json!({"dependents": ["View", "MaterializedView", "Dictionary"], "internalReplicationOff": true}),
     )?;
     site.doctor_gives_the_snippet(s).await?;
+    contains(&site.apply(s, 1).await?, "</keeper_map_path_prefix>\n    <query_log>")?;
     site.add_snippets(s, &["keeper-map", "keeper-map-8"]).await?;
     for (accepted, reason, message) in
         [(false, "UnsupportedTopology", "accept.internalReplicationOff"), (true, "Admitted", "")]

@@ -1,8 +1,10 @@
 //! Setting up the operator beside each ClickHouse installer.
 
+mod apply;
 pub mod init;
 mod installers;
+mod newcomer;
 
 use crate::case::Case;
 
-pub const AREA: &[&[Case]] = &[init::CASES, installers::CASES];
+pub const AREA: &[&[Case]] = &[init::CASES, apply::CASES, installers::CASES];

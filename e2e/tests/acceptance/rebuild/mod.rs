@@ -4,6 +4,7 @@ mod backfill;
 mod bed;
 mod command;
 mod compared;
+mod defined;
 mod engines;
 mod faults;
 mod maintenance;
@@ -31,6 +32,7 @@ pub const AREA: &[&[Case]] = &[
     CASES,
     command::CASES,
     compared::CASES,
+    defined::CASES,
     scale::CASES,
     writers::CASES,
     marks::CASES,

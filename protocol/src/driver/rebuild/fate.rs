@@ -38,7 +38,7 @@ pub(super) async fn read_fate(run: &Run<'_, impl RebuildPort>) -> Step<(Fate, Op
         return Ok((Fate::Dispatched, None));
     }
     // Only a sealed rebuild can have been published.
-    let was_sealed = run.record.groups.iter().all(|group| group.sealed.is_some());
+    let was_sealed = run.record.has_begun() && run.record.groups.iter().all(|group| group.sealed.is_some());
     let history = record.recent_with_self(found.version);
     let ended = history
         .iter()

@@ -2,18 +2,20 @@
 
 use super::audit::audit;
 use super::compare::Comparer;
+use super::creation;
 use super::drain::writes;
 use super::fate::{Fate, fence};
 use super::port::{Background, RebuildPort, Statement, Writes};
 use super::restoring::Restoring;
 use super::run::Run;
 use super::settings::{Change, alter};
-use super::stop::{POLL_MS, Step, waits};
+use super::stop::{POLL_MS, Step, Stop, waits};
 use crate::observation::rebuild::{SnapshotRequest, TableSnapshot};
 use crate::record::rebuild::{Ending, Stage, Variant, table_names};
 use crate::sql::marks::Mark;
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
+use crate::types::finding::Severity;
 use crate::types::rule::Rule;
 
 /// One pass watches a switch for this long.
@@ -98,6 +100,9 @@ impl<P: RebuildPort> Lifting<'_, '_, P> {
                 self.audit_once_idle(&snapshot).await?;
                 Ok(Progress::Waits("auditing the old table, once its running inserts have ended"))
             }
+            Fate::Unchanged if self.run.record.ending.is_some() => {
+                self.drop_candidate(&snapshot, was_saved).await
+            }
             _ => Ok(Progress::Done),
         }
     }
@@ -136,6 +141,27 @@ impl<P: RebuildPort> Lifting<'_, '_, P> {
             result = result.and(alter(self.run, step).await);
         }
         result.map(|()| Progress::Waits("restoring the tables' settings"))
+    }
+
+    /// Y-16: a DROP that the server refuses for good must not keep the rebuild from ending.
+    async fn drop_candidate(&mut self, snapshot: &TableSnapshot, was_saved: bool) -> Step<Progress> {
+        let holders = creation::holders(&self.run.record, snapshot);
+        if holders.is_empty() {
+            return Ok(Progress::Done);
+        }
+        if !(was_saved || self.run.journal.is_fresh()) {
+            return self.run.save().await.map(|()| Progress::Saved);
+        }
+        match creation::drop_on(self.run, &holders).await {
+            Err(Stop::Wait(why)) if why.severity == Severity::Block => {
+                self.run.view.warnings = vec![format!("{}; drop it yourself", why.message)];
+                Ok(Progress::Done)
+            }
+            dropped => {
+                self.run.view.has_dropped_candidate = dropped.is_ok();
+                dropped.map(|()| Progress::Waits("dropping the candidate"))
+            }
+        }
     }
 
     async fn note_the_end_of_the_pause(&mut self, snapshot: &TableSnapshot, at_ms: u64) -> Step<()> {

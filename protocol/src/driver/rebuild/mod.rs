@@ -2,7 +2,7 @@
 //!
 //! The controller calls [`pass`] again and again. A pass reads the rebuild's record from Keeper, does what is due, and says when to
 //! call it next. It may be dropped at any point, because the record has all that another process needs to go on. Comments cite the
-//! rules Y-1 to Y-15 of `docs/protocol.md`.
+//! rules Y-1 to Y-16 of `docs/protocol.md`.
 //!
 //! # The way of a rebuild
 //!
@@ -10,8 +10,9 @@
 //!
 //! | stage of the record | what happens | where |
 //! |---|---|---|
-//! | none yet | A survey decides how to copy the rows, or refuses. | `survey/` |
-//! | `Pending` | The rebuild waits for the admission of its publication. | `steps.rs` |
+//! | none yet | A survey decides how to copy the rows, or refuses. | `start.rs`, `survey/` |
+//! | `Pending` | If the spec names no candidate, the rebuild creates one. That survey then comes here. | `creation.rs` |
+//! | | The rebuild waits for the admission of its publication. | `steps.rs` |
 //! | `Copying` | Each round deletes what is not proved, chooses a chunk, copies it and proves it. | `CopyState::round` in `copy/mod.rs` |
 //! | | Once the copy has caught up, the contents of the two tables are compared. | `compare/` |
 //! | `Proved` | Checks and the approval follow. Then what has changed is compared, and the pause is rehearsed. | `steps.rs`, `rehearsal.rs` |
@@ -61,6 +62,7 @@ mod audit;
 mod compare;
 mod copier;
 mod copy;
+mod creation;
 mod drain;
 mod failure;
 mod fate;
@@ -76,6 +78,7 @@ mod request;
 mod restoring;
 mod run;
 mod settings;
+mod start;
 mod steps;
 mod stop;
 mod survey;
@@ -83,26 +86,19 @@ mod view;
 
 pub use journal::turn_key;
 pub use request::{Readiness, Request, Wish};
+pub use start::plan;
 pub use view::View;
 
-use crate::observation::rebuild::{Both, SnapshotRequest, Table};
-use crate::record::rebuild::{Attempts, Ending, Group, Proved, Rebuild, Stage, rebuild_key};
-use crate::record::{Owner, Record};
-use crate::types::code::ErrorCode;
+use crate::observation::rebuild::SnapshotRequest;
+use crate::record::rebuild::{Ending, Rebuild, Stage, rebuild_key};
 use crate::types::finding::{Finding, Severity};
-use crate::types::identity::target_key;
-use crate::types::rule::Rule;
 use copy::CopyState;
 use journal::Journal;
 use lift::Lifting;
-use pair::Pair;
 use port::{RebuildPort, Writes};
-use query_log::SurveyedLogs;
 use run::Run;
-use std::collections::{BTreeMap, BTreeSet};
 use steps::Steps;
 use stop::{IDLE_MS, RETRY_MS, Step, Stop};
-use survey::first_survey;
 
 /// What one pass leaves to the next. A new process starts with the default.
 #[derive(Debug, Clone, Default)]
@@ -127,14 +123,6 @@ pub enum Report {
     Taken(Box<Rebuild>),
     /// C-4: a statement may have been sent twice, so the operator must stop.
     Halted,
-}
-
-/// What a rebuild would refuse, without its record or its publication. It changes nothing.
-///
-/// # Errors
-/// The first objection.
-pub async fn plan(port: &impl RebuildPort, request: &Request, view: &mut View) -> Result<(), Finding> {
-    first_survey(port, request, &mut SurveyedLogs::default(), view).await.map(drop)
 }
 
 /// Runs one pass. Dropping the future is as safe as a crash.
@@ -167,7 +155,10 @@ async fn with_record<P: RebuildPort>(port: &P, request: &Request, memory: &mut M
         }
         _ if request.wish == Wish::Lift => return Ok(Report::Again(IDLE_MS, None)),
         Some(other) if other.stage != Stage::Ended => return Ok(Report::Taken(Box::new(other))),
-        _ => (start(port, request, &journal, &mut memory.steps.logs, &mut memory.view).await?, true),
+        _ => (
+            start::first_record(port, request, &journal, &mut memory.steps.logs, &mut memory.view).await?,
+            true,
+        ),
     };
     if !is_new && record.stage != Stage::Ended && memory.version != journal.version() {
         // Another process has written it, and its last statements may be under way.
@@ -187,7 +178,10 @@ async fn with_record<P: RebuildPort>(port: &P, request: &Request, memory: &mut M
     } else if request.wish == Wish::Lift {
         result = Err(Stop::Later(IDLE_MS, None));
     } else if run.record.ending.is_none() && !run.record.stage.may_pause() {
-        result = steps.advance(&mut run).await;
+        result = match run.record.creation.clone() {
+            Some(creation) => start::with_own_candidate(&mut run, &creation, &mut steps.logs).await,
+            None => steps.advance(&mut run).await,
+        };
     }
     if let Err(Stop::Fail(why)) = &result {
         run.record.ending = Some(Ending::failed(why));
@@ -205,62 +199,4 @@ async fn with_record<P: RebuildPort>(port: &P, request: &Request, memory: &mut M
         return Ok(Report::Over);
     }
     result.and(Err(Stop::Later(0, None)))
-}
-
-/// Makes the first record, unless something refuses the rebuild.
-async fn start<P: RebuildPort>(
-    port: &P,
-    request: &Request,
-    journal: &Journal<'_, P>,
-    logs: &mut SurveyedLogs,
-    view: &mut View,
-) -> Step<Rebuild> {
-    let names = &request.names;
-    let key = target_key(request.root, &names.cluster, &names.database, &names.target);
-    let found = journal.read(&key.to_string()).await?;
-    if let Some((record, extension)) = found.and_then(|found| Record::decode_extended(&found.row).ok()) {
-        if extension.placement.is_some() || extension.transition.is_some() {
-            let message = "target: it has a TablePlacement, and a rebuild needs the table on every replica";
-            return Err(Rule::Y1.blocks(ErrorCode::UnsupportedTopology, message).into());
-        }
-        if !record.phase.is_final() {
-            let Owner { namespace, name, .. } = &record.payload.owner;
-            let message = format!("waiting for {namespace}/{name}, which is changing the target");
-            return Err(Rule::C8.waits(ErrorCode::AuthorityConflict, message).into());
-        }
-    }
-    let survey = first_survey(port, request, logs, view).await?;
-    let pairs = Pair::all(names, &survey.snapshot)?;
-    let group =
-        |pair: &Pair<'_>| Group { tables: pair.group(), proved: Some(Proved::default()), ..Group::default() };
-    Ok(Rebuild {
-        owner: request.owner.clone(),
-        names: names.clone(),
-        publication: request.publication.clone(),
-        stage: Stage::Pending,
-        definitions: pairs[0].tables.map(Table::definition),
-        unequal_options: pairs.iter().flat_map(|it| it.tables.old.unequal_options(it.tables.new)).collect(),
-        designs: BTreeSet::new(),
-        uuids: Both {
-            old: pairs.iter().map(|pair| pair.tables.old.uuid.clone()).collect(),
-            new: pairs.iter().map(|pair| pair.tables.new.uuid.clone()).collect(),
-        },
-        counted: survey.method.keeps_row_counts() && !survey.variant.crosses_shards(),
-        groups: Pair::first_of_groups(&pairs).iter().map(group).collect(),
-        corrections: 0,
-        started_seconds: survey.snapshot.taken_ms() / 1_000,
-        hidden_changes: 0,
-        replaced: Vec::new(),
-        feeders: Vec::new(),
-        consumers: Vec::new(),
-        paused_ms: None,
-        pauses_ms: Vec::new(),
-        attempts: Attempts { generation: request.generation, pauses: 0 },
-        ending: None,
-        late_blocks: BTreeMap::new(),
-        comparison: None,
-        compared_ms: Some(survey.snapshot.taken_ms()),
-        query_log_missing: false,
-        variant: survey.variant,
-    })
 }

@@ -29,15 +29,8 @@ impl<'a> Pair<'a> {
     pub(super) fn all(names: &Names, snapshot: &'a TableSnapshot) -> Result<Vec<Self>, Finding> {
         read_failures(&snapshot.failures).map_or(Ok(()), Err)?;
         let on = |server: &'a Server| {
-            let table = |field: &str, name: &str, code: ErrorCode| {
-                let message = format!(
-                    "{field}: {name} does not exist on {}; a rebuild needs both tables on every replica",
-                    server.label
-                );
-                server.table(&names.database, name).ok_or_else(|| Rule::Y1.blocks(code, message))
-            };
-            let old = table("target", &names.target, ErrorCode::TargetInvalid)?;
-            let new = table("candidate", &names.candidate, ErrorCode::CandidateInvalid)?;
+            let (old, new) =
+                (table_on(server, names, &names.target)?, table_on(server, names, &names.candidate)?);
             Ok(Self { server, tables: Both { old, new } })
         };
         snapshot.servers.iter().map(on).collect()
@@ -102,6 +95,22 @@ impl<'a> Pair<'a> {
             Err(Rule::Y3.blocks(ErrorCode::IdentityDrift, message))
         })
     }
+}
+
+/// The target or the candidate.
+pub(super) fn table_on<'a>(server: &'a Server, names: &Names, name: &str) -> Result<&'a Table, Finding> {
+    server.table(&names.database, name).ok_or_else(|| {
+        let (field, code) = if name == names.target {
+            ("target", ErrorCode::TargetInvalid)
+        } else {
+            ("candidate", ErrorCode::CandidateInvalid)
+        };
+        let message = format!(
+            "{field}: {name} does not exist on {}; a rebuild needs both tables on every replica",
+            server.label
+        );
+        Rule::Y1.blocks(code, message)
+    })
 }
 
 /// Waits until these replicas have all that is committed.

@@ -38,6 +38,8 @@ pub trait RebuildPort: Environment + Sync {
     fn describe(&self, names: &Names, others: &[TableName]) -> impl Reply<Description>;
     /// Y-12: the columns of a query's result, as the `rebuildUser`.
     fn output(&self, server: &ServerUuid, query: &str) -> impl Reply<Vec<Column>, QueryError>;
+    /// Whether every server knows this setting of MergeTree tables.
+    fn has_table_setting(&self, name: &str) -> impl Future<Output = bool> + Send;
     /// Flushes the query log on every server, with the name of each.
     fn flush_logs(&self) -> impl Future<Output = Vec<(String, LocalOutcome)>> + Send;
     /// Whether every server has a query log that is not filtered, and has a row from this time on.
@@ -136,6 +138,8 @@ pub struct Logged {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Question {
+    /// Y-16: this statement as the server prints it, in place of a partition. It is parsed, and not run.
+    Formatted(String),
     /// Y-5: the checksum of these rows of the target, as the candidate would store them.
     Source(Chunk),
     /// Y-5: the checksum of these blocks of the candidate. A row on the wrong shard adds nothing to its hash.
@@ -266,11 +270,39 @@ pub struct Order {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Statement {
     /// Sets the mark's setting to a value, or resets it.
-    Set { table: TableName, mark: Mark, value: Option<String> },
+    Set {
+        table: TableName,
+        mark: Mark,
+        value: Option<String>,
+    },
     /// It has no effect if it starts after `until_seconds`, by its server's clock.
-    Rows { method: Box<Method>, change: Change, until_seconds: u64 },
+    Rows {
+        method: Box<Method>,
+        change: Change,
+        until_seconds: u64,
+    },
     /// Sends what this Distributed table has queued.
     Flush(TableName),
     /// Stops the statement with this query id.
     Kill(String),
+    /// Y-16: does nothing if the table exists.
+    Create(NewTable),
+    Drop(TableName),
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct NewTable {
+    pub name: TableName,
+    /// A Replicated database chooses it.
+    pub uuid: Option<String>,
+    /// What follows the name.
+    pub definition: String,
+    /// A column without a time zone gets the one that this table has.
+    pub target: TableName,
+    pub flattens_nested: bool,
+    /// Experimental types and indexes are then allowed only if the user's profile says so.
+    pub has_new_elements: bool,
+    /// The same holds for a TTL that the server calls suspicious.
+    pub has_new_ttl: bool,
 }

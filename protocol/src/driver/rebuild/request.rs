@@ -4,6 +4,7 @@ use super::stop::waits;
 use crate::admission::preflight::rights::DatabaseScope;
 use crate::rebuild::Risk;
 use crate::rebuild::method::Terms;
+use crate::rebuild::redesign::Redesign;
 use crate::record::Owner;
 use crate::record::rebuild::Variant;
 use crate::sql::parse::TableName;
@@ -27,6 +28,8 @@ pub struct Request {
     pub readiness: Readiness,
     /// Where the owner's namespace may publish.
     pub databases: Vec<DatabaseScope>,
+    /// The rebuild creates its candidate from this. It is `None` if the spec names a candidate.
+    pub definition: Option<Redesign>,
     pub dropped_columns: Vec<String>,
     /// The expression for each column in `spec.columns`.
     pub expressions: BTreeMap<String, String>,

@@ -30,6 +30,9 @@ pub struct View {
     /// The writers, each with what it will notice.
     pub writers: Vec<String>,
     pub warnings: Vec<String>,
+    /// How a candidate that the rebuild has created differs from the target.
+    pub changes: Vec<String>,
+    pub has_dropped_candidate: bool,
     /// The inserts of each user that a pause has refused. It is `None` until the query logs have been read after a pause.
     pub refused_inserts: Option<BTreeMap<String, u64>>,
 }

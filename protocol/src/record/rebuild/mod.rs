@@ -43,6 +43,12 @@ pub struct Rebuild {
     /// The name of its ClusterPublication, in the owner's namespace.
     pub publication: String,
     pub stage: Stage,
+    /// Y-16: while this is set, the candidate may not exist yet, and the fields about the two tables are empty.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) creation: Option<Creation>,
+    /// The rebuild creates its candidate, and so drops it if it ends without a switch.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) owns_candidate: bool,
     pub(crate) definitions: Both<Digest>,
     /// The settings and comments that were meant to differ.
     #[serde(default)]
@@ -110,6 +116,19 @@ pub enum Stage {
     Ended,
 }
 
+/// The CREATE of the candidate. Each server's Keeper path follows from that of its target.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) struct Creation {
+    pub(crate) uuid: String,
+    /// What follows the name, without the engine's replication.
+    pub(crate) definition: String,
+    /// The table is replicated even if the target is not.
+    pub(crate) is_replicated: bool,
+    /// The target's definitions, settings and comments on all servers, when this was decided.
+    pub(crate) target_designs: BTreeSet<Digest>,
+}
+
 /// The pauses that were begun under one generation of the object. It is stored as a list of two.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Deserialize)]
 pub(crate) struct Attempts {
@@ -152,6 +171,8 @@ pub enum Ending {
         message: String,
     },
     Cancelled,
+    /// Y-16: the target has the definition already.
+    Unchanged,
 }
 
 impl Ending {
@@ -163,7 +184,7 @@ impl Ending {
     /// Why the rebuild has not succeeded.
     pub fn finding(&self) -> Option<Finding> {
         Some(match self {
-            Self::Switched { late_rows: None, .. } => return None,
+            Self::Switched { late_rows: None, .. } | Self::Unchanged => return None,
             Self::Switched { old_table, late_rows: Some(rows) } => {
                 let message = format!(
                     "the table was switched, but the old one changed after the proof: {old_table} has {rows} rows that were not copied, or got a DELETE or an ALTER, or lost a part"
@@ -196,6 +217,11 @@ pub(crate) struct Rebuilt {
 }
 
 impl Rebuild {
+    /// Whether the record has both tables. Only then does the rebuild have a publication.
+    pub fn has_begun(&self) -> bool {
+        self.creation.is_none()
+    }
+
     pub(crate) fn begin_copy(&mut self) {
         if self.stage == Stage::Pending {
             self.stage = Stage::Copying;

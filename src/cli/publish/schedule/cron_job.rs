@@ -20,7 +20,7 @@ pub(in crate::cli::publish) async fn print(args: &Args, query: &str) -> Result<u
     }
     // This refuses a missing login, and a URL with a password in it.
     args.connection.session()?;
-    let command = PodCommand::new(&args.line, query)?;
+    let command = PodCommand::new(args, query)?;
     if command.value("clickhouse-cluster").is_none_or(str::is_empty) {
         return Err(Stop::Refused(
             "--schedule: the pods may not read the PublicationCluster, so pass its spec.clusterName as --clickhouse-cluster".into(),
@@ -48,11 +48,10 @@ pub(in crate::cli::publish) async fn print(args: &Args, query: &str) -> Result<u
 
 /// The same for the same table, so that a changed command replaces its CronJob.
 fn name(args: &Args) -> Result<String, Stop> {
-    let options = &args.options;
-    let Some(name) = &options.name else {
-        let table = json!([options.cluster, options.database, args.target]).to_string();
+    let Some(name) = &args.options.name else {
+        let table = json!([args.to.cluster, args.to.database, args.to.target]).to_string();
         let digest = Canonical::new("schedule").text(&table).digest().to_string();
-        return Ok(labelled(&args.target, &digest[..8]));
+        return Ok(labelled(&args.to.target, &digest[..8]));
     };
     if name.len() > NAME_MAX {
         return Err(Stop::Refused(format!(

@@ -12,9 +12,11 @@ use std::path::Path;
 pub(super) const JOB_VARIABLE: &str = "JOB_NAME";
 /// Where the pod has [`PodCommand::files`].
 pub(super) const DIRECTORY: &str = "/etc/publish";
-const NOT_PASSED_ON: [&str; 13] = [
+const NOT_PASSED_ON: [&str; 16] = [
     "author-role",
+    "cluster",
     "context",
+    "database",
     "image",
     "kubeconfig",
     "name",
@@ -25,6 +27,7 @@ const NOT_PASSED_ON: [&str; 13] = [
     "query",
     "query-file",
     "schedule",
+    "target",
     "verbose",
 ];
 const COPIED_FILES: [&str; 2] = ["ca-file", "checks-file"];
@@ -65,9 +68,14 @@ pub(super) struct PodCommand {
 }
 
 impl PodCommand {
-    pub(super) fn new(CommandLine(matches): &CommandLine, query: &str) -> Result<Self, Stop> {
+    pub(super) fn new(Args { line: CommandLine(matches), to, .. }: &Args, query: &str) -> Result<Self, Stop> {
         let args = vec!["publish".into(), "--from-job".into(), format!("--invocation-id=$({JOB_VARIABLE})")];
         let mut command = Self { args, files: BTreeMap::new() };
+        // A pod may not list PublicationClusters, and its image may be too old to read DATABASE.TABLE.
+        let home = to.cluster.namespace.as_ref().map(|namespace| format!("{namespace}/")).unwrap_or_default();
+        command.push("target", &to.target);
+        command.push("cluster", &(home + &to.cluster.name));
+        command.push("database", &to.database);
         for option in <Args as clap::Args>::augment_args(Command::new("publish")).get_arguments() {
             command.pass_on(option, matches)?;
         }
@@ -83,7 +91,7 @@ impl PodCommand {
     fn pass_on(&mut self, option: &Arg, matches: &ArgMatches) -> Result<(), Stop> {
         let (id, name) = (option.get_id().as_str(), option.get_long().unwrap_or_default());
         let is_given = matches.value_source(id).is_some_and(|source| source != ValueSource::DefaultValue);
-        if !is_given || NOT_PASSED_ON.contains(&name) {
+        if !is_given || option.is_positional() || NOT_PASSED_ON.contains(&name) {
             return Ok(());
         }
         if !option.get_action().takes_values() {

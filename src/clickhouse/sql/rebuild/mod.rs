@@ -18,7 +18,7 @@ use super::aftermath::drop_limit;
 use super::{Inner, OWN_DATABASES, Sql, literal, literals, table};
 use publication_protocol::identity::Names;
 use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::rebuild::{Background, Mark, QUERY_PREFIX, SnapshotRequest};
+use publication_protocol::unstable::rebuild::{Background, Mark, NewTable, QUERY_PREFIX, SnapshotRequest};
 use publication_protocol::unstable::server_error::{TABLE_UUID_MISMATCH, TOO_MANY_PARTS};
 
 /// The clock, the tables, their databases' engines and the running statements. With `parts_of`, also paths, parts, mutations and
@@ -278,6 +278,16 @@ pub(in crate::clickhouse) fn output(query: &str) -> Sql {
 /// Y-14.
 pub(in crate::clickhouse) fn flush(distributed: &TableName) -> Sql {
     Sql(format!("SYSTEM FLUSH DISTRIBUTED {}", table(distributed)))
+}
+
+/// Y-16.
+pub(in crate::clickhouse) fn create(new: &NewTable) -> Sql {
+    let uuid = new.uuid.as_ref().map(|uuid| format!(" UUID {}", literal(uuid))).unwrap_or_default();
+    Sql(format!("CREATE TABLE IF NOT EXISTS {}{uuid} {}", table(&new.name), new.definition))
+}
+
+pub(in crate::clickhouse) fn drop_candidate(name: &TableName) -> Sql {
+    Sql(format!("DROP TABLE IF EXISTS {} SETTINGS max_table_size_to_drop = 0", table(name)))
 }
 
 fn pairs<'a>(names: impl IntoIterator<Item = &'a TableName>) -> String {

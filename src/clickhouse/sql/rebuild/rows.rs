@@ -147,6 +147,10 @@ pub(in crate::clickhouse) fn ask(method: &Method, server: &ServerUuid, question:
              AND NOT has([0, COLUMNS('^deterministic$')], 1) LIMIT 1",
             literals(names.iter().map(String::as_str).chain([""]))
         ),
+        Question::Formatted(text) => format!(
+            "SELECT formatQuerySingleLine({}) AS __partition, toUInt64(1) AS __rows, toUInt64(0) AS __hash",
+            literal(text)
+        ),
         Question::OwnZone => {
             "SELECT timezone() AS __partition, toUInt64(1) AS __rows, toUInt64(0) AS __hash".to_owned()
         }

@@ -1,6 +1,7 @@
 //! Y-1, Y-9: a survey finds out how to copy the rows, and everything that refuses the rebuild. It only reads, so `plan` runs it too.
 
 mod backfill;
+mod definition;
 mod rebalance;
 mod scene;
 mod trial;
@@ -109,6 +110,10 @@ pub(super) async fn survey(
     view.writers = writers.texts();
 
     let mut method = method?;
+    if request.definition.is_some() {
+        view.changes = definition::changes(request, first.tables)?;
+        definition::check_ttl(request, &method.mapping)?;
+    }
     let too_large_to_drop = described.storage.values().find_map(Storage::drop_warning);
     let variant = match &scene.variant {
         Variant::Plain => Variant::Plain,

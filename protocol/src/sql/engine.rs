@@ -1,15 +1,18 @@
 //! `system.tables.engine_full`, split so that each part keeps the server's own text.
+#![allow(missing_docs)]
 
-use publication_protocol::quoting::literal;
-use publication_protocol::sqltext::{Token, tokenize};
-use publication_protocol::unstable::rebuild::Mark;
-use publication_protocol::unstable::split_arguments;
+use super::lexer::{Token, inside, split_arguments, tokenize};
+use super::marks::Mark;
+use super::quoting::literal;
 
 /// From 26.7 an AggregatingMergeTree with a plain column outside its key needs this table setting, which an older table lacks.
-pub(crate) const LOOSE_DIMENSIONS: &str = "allow_dimensions_outside_sorting_key";
+pub const LOOSE_DIMENSIONS: &str = "allow_dimensions_outside_sorting_key";
+
+/// With `{uuid}`, the table can be renamed and each copy has a path of its own.
+const REPLICATION: [&str; 2] = ["'/clickhouse/tables/{uuid}/{shard}'", "'{replica}'"];
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Engine {
+pub struct Engine {
     pub name: String,
     pub arguments: Vec<String>,
     /// Keys, TTL and settings.
@@ -17,7 +20,7 @@ pub(crate) struct Engine {
 }
 
 impl Engine {
-    pub(crate) fn parse(text: &str) -> Self {
+    pub fn parse(text: &str) -> Self {
         // A table that is made from this one must not inherit the pause of a rebuild.
         let text = &Mark::strip(text);
         let (name, rest) = text.split_at(text.find(['(', ' ']).unwrap_or(text.len()));
@@ -25,7 +28,53 @@ impl Engine {
         Self { name: name.to_owned(), arguments, clauses: clauses.to_owned() }
     }
 
-    pub(crate) fn is_replicated(&self) -> bool {
+    /// The engine that an author names, without its replication.
+    ///
+    /// # Errors
+    /// The text is anything more or less than an engine of the MergeTree family.
+    pub fn named(text: &str) -> Result<Self, &'static str> {
+        let text = text.trim();
+        let mut engine = Self::parse(text);
+        let arguments = text.strip_prefix(&engine.name).unwrap_or(text).trim_start();
+        let is_named =
+            engine.name.ends_with("MergeTree") && engine.name.bytes().all(|b| b.is_ascii_alphabetic());
+        if !is_named
+            || engine.keeper_path().is_some()
+            || !(arguments.is_empty() || inside(arguments).is_some())
+        {
+            return Err(
+                "name an engine of the MergeTree family without a Keeper path or clauses, such as 'ReplacingMergeTree(version)'. It is replicated as the cluster needs",
+            );
+        }
+        engine.name = engine.name.trim_start_matches("Replicated").to_owned();
+        Ok(engine)
+    }
+
+    /// The engine of a table. A replica that an installer has copied has `{uuid}` written out, and gets the macro back.
+    pub fn of_table(engine_full: &str, uuid: &str) -> Self {
+        Self::parse(&engine_full.replace(uuid, "{uuid}"))
+    }
+
+    /// This engine with the replication of a new table. A Replicated database chooses the path itself.
+    #[must_use]
+    pub fn replicated(mut self, in_replicated_database: bool) -> Self {
+        self.name.insert_str(0, "Replicated");
+        if !in_replicated_database {
+            self.arguments.splice(0..0, REPLICATION.map(str::to_owned));
+        }
+        self
+    }
+
+    pub(crate) fn keeper_path(&self) -> Option<String> {
+        self.text(0).filter(|_| self.is_replicated() && self.arguments[0].starts_with('\''))
+    }
+
+    /// The arguments that say how rows are merged.
+    pub fn own_arguments(&self) -> &[String] {
+        &self.arguments[self.replication().len()..]
+    }
+
+    pub fn is_replicated(&self) -> bool {
         self.name.starts_with("Replicated")
     }
 
@@ -36,9 +85,8 @@ impl Engine {
     }
 
     /// The name and the arguments that say how rows are merged.
-    pub(crate) fn without_replication(&self) -> String {
-        let (name, own) =
-            (self.name.trim_start_matches("Replicated"), &self.arguments[self.replication().len()..]);
+    pub fn without_replication(&self) -> String {
+        let (name, own) = (self.name.trim_start_matches("Replicated"), self.own_arguments());
         if own.is_empty() { name.to_owned() } else { format!("{name}({})", own.join(", ")) }
     }
 
@@ -52,7 +100,7 @@ impl Engine {
     }
 
     /// The value of an argument that is one string or one name.
-    pub(crate) fn text(&self, argument: usize) -> Option<String> {
+    pub fn text(&self, argument: usize) -> Option<String> {
         match tokenize(self.arguments.get(argument)?)?.as_slice() {
             [Token::Text(text) | Token::Word(text) | Token::Quoted(text)] => Some(text.clone()),
             _ => None,
@@ -60,14 +108,14 @@ impl Engine {
     }
 
     /// Whether `count()` stays the same through every merge.
-    pub(crate) fn keeps_rows(&self) -> bool {
+    pub fn keeps_rows(&self) -> bool {
         let has_ttl =
             tokenize(&self.clauses).is_none_or(|tokens| tokens.contains(&Token::Word("TTL".into())));
         matches!(self.name.as_str(), "MergeTree" | "ReplicatedMergeTree") && !has_ttl
     }
 
     /// The engine of a copy on servers that know [`LOOSE_DIMENSIONS`]. None if it needs no change, or has a hidden secret.
-    pub(crate) fn with_loose_dimensions(&self) -> Option<String> {
+    pub fn with_loose_dimensions(&self) -> Option<String> {
         let is_needed =
             self.name.ends_with("AggregatingMergeTree") && !self.clauses.contains(LOOSE_DIMENSIONS);
         // The settings are the last clause, and always have `index_granularity`.
@@ -76,12 +124,12 @@ impl Engine {
     }
 
     /// Whether another table with this engine would get the same Keeper path.
-    pub(crate) fn needs_fresh_path(&self) -> bool {
+    pub fn needs_fresh_path(&self) -> bool {
         self.is_replicated() && self.text(0).is_some_and(|path| !path.contains("{uuid}"))
     }
 
     /// The same engine for another table. The Keeper path keeps its macros, so the same servers replicate each other.
-    pub(crate) fn with_fresh_path(&self) -> String {
+    pub fn with_fresh_path(&self) -> String {
         let mut arguments = self.arguments.clone();
         if let Some(path) = self.text(0).filter(|_| self.needs_fresh_path()) {
             // Beside the old path: dropping the old table removes everything below it.

@@ -1,10 +1,12 @@
 //! A MergeTree table's definition in parts, each as the server prints it.
+#![allow(missing_docs)]
 
-use super::statement::bracketed;
-use crate::clickhouse::engine::Engine;
-use publication_protocol::unstable::{from_first_bracket, outer_parts};
+use super::engine::Engine;
+use super::lexer::{Token, from_first_bracket, inside, outer_parts, tokenize};
+use super::marks::{Mark, settings};
+use std::collections::BTreeMap;
 
-const CLAUSES: [&str; 9] = [
+pub(crate) const CLAUSES: [&str; 9] = [
     "ENGINE =",
     "PARTITION BY",
     "PRIMARY KEY",
@@ -15,6 +17,10 @@ const CLAUSES: [&str; 9] = [
     "SETTINGS",
     "COMMENT",
 ];
+const COLUMN_CLAUSES: [&str; 9] =
+    ["DEFAULT", "MATERIALIZED", "ALIAS", "EPHEMERAL", "COMMENT", "CODEC", "STATISTICS", "TTL", "SETTINGS"];
+/// With one of these words, the statement does more than create an empty table. `PARALLEL WITH` adds any other statement.
+const FOREIGN: [&str; 4] = ["AS", "SELECT", "WITH", "OUTFILE"];
 /// The clauses that an option replaces. An unknown clause that follows one of them would be replaced with it.
 const REPLACEABLE: [&str; 3] = ["PARTITION BY", "PRIMARY KEY", "ORDER BY"];
 /// The words that the server prints between or after the operands of a key.
@@ -22,21 +28,22 @@ const OPERATORS: [&str; 13] =
     ["AND", "ASC", "DESC", "DISTINCT", "FROM", "GLOBAL", "ILIKE", "IN", "IS", "LIKE", "NOT", "NULL", "OR"];
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Shape {
+pub struct Shape {
     /// Columns, indexes, projections and constraints.
-    pub elements: Vec<String>,
+    pub(crate) elements: Vec<String>,
     /// In the order of [`CLAUSES`], and empty if absent. The engine is without its replication.
     clauses: [String; CLAUSES.len()],
     pub is_replicated: bool,
+    pub(crate) keeper_path: Option<String>,
 }
 
 impl Shape {
     /// From a CREATE on one line. None if it has no columns or engine, takes rows from a query, or has an unknown clause
     /// that a change could lose.
-    pub(super) fn parse(create: &str) -> Option<Self> {
-        let text = publication_protocol::unstable::rebuild::Mark::strip(from_first_bracket(create)?);
+    pub fn parse(create: &str) -> Option<Self> {
+        let text = Mark::strip(from_first_bracket(create)?);
         let parts = outer_parts(&text);
-        if parts.iter().any(|part| ["AS", "SELECT"].contains(&&text[part.clone()])) {
+        if parts.iter().any(|part| FOREIGN.contains(&&text[part.clone()])) {
             return None;
         }
         let (mut clauses, mut end) = (<[String; CLAUSES.len()]>::default(), text.len());
@@ -46,16 +53,22 @@ impl Shape {
                 (*clause, end) = (text.get(at + word.len()..end)?.trim().to_owned(), at);
             }
         }
-        let mut shape = Self { elements: Engine::parse(&text).arguments, clauses, is_replicated: false };
+        let mut shape = Self {
+            elements: Engine::parse(&text).arguments,
+            clauses,
+            is_replicated: false,
+            keeper_path: None,
+        };
         let is_known = ["ENGINE ="].iter().chain(&REPLACEABLE).all(|it| is_one_expression(shape.get(it)));
         let engine = Engine::parse(shape.get("ENGINE ="));
         shape.set("ENGINE =", engine.without_replication());
         shape.is_replicated = engine.is_replicated();
+        shape.keeper_path = engine.keeper_path();
         (is_known && engine.name.ends_with("MergeTree")).then_some(shape)
     }
 
     /// The TTL of the table, and those of its columns.
-    pub(super) fn ttls(&self) -> impl Iterator<Item = &str> {
+    pub fn ttls(&self) -> impl Iterator<Item = &str> {
         let of_columns = self.elements.iter().filter_map(|element| {
             let word = outer_parts(element).into_iter().find(|part| &element[part.clone()] == "TTL")?;
             Some(element[word.end..].trim())
@@ -63,18 +76,18 @@ impl Shape {
         of_columns.chain([self.get("TTL")]).filter(|ttl| !ttl.is_empty())
     }
 
-    pub(super) fn get(&self, clause: &str) -> &str {
+    pub(crate) fn get(&self, clause: &str) -> &str {
         CLAUSES.iter().position(|it| *it == clause).map_or("", |at| &self.clauses[at])
     }
 
-    pub(super) fn set(&mut self, clause: &str, text: String) {
+    pub(crate) fn set(&mut self, clause: &str, text: String) {
         if let Some(at) = CLAUSES.iter().position(|it| *it == clause) {
             self.clauses[at] = text;
         }
     }
 
     /// Leaves a value that the table has already.
-    pub(super) fn add_setting(&mut self, name: &str, value: &str) {
+    pub(crate) fn add_setting(&mut self, name: &str, value: &str) {
         let present = self.get("SETTINGS");
         if !present.contains(&format!("{name} = ")) {
             let comma = if present.is_empty() { "" } else { ", " };
@@ -83,20 +96,48 @@ impl Shape {
     }
 
     /// The expressions of a key.
-    pub(super) fn key(&self, clause: &str) -> Vec<String> {
+    pub(crate) fn key(&self, clause: &str) -> Vec<String> {
         let text = self.get(clause);
         let list = inside(text.strip_prefix("tuple").unwrap_or(text)).unwrap_or(text);
         Engine::parse(&format!("({list})")).arguments
     }
 
-    pub(super) fn lines(&self) -> Vec<String> {
-        let clauses = CLAUSES.iter().zip(&self.clauses).filter(|(_, text)| !text.is_empty());
-        self.elements.iter().cloned().chain(clauses.map(|(word, text)| format!("{word} {text}"))).collect()
+    /// Each value is SQL.
+    pub(crate) fn settings(&self) -> BTreeMap<String, String> {
+        settings(&format!("SETTINGS {}", self.get("SETTINGS")))
     }
 
-    /// What follows the name in CREATE TABLE.
-    pub(super) fn sql(&self) -> String {
-        format!("({}) {}", self.elements.join(", "), self.lines()[self.elements.len()..].join(" "))
+    /// The name and the declaration of each column.
+    pub(crate) fn columns(&self) -> impl Iterator<Item = (String, &str)> {
+        self.elements.iter().filter_map(|it| Some((column_name(it)?, it.as_str())))
+    }
+
+    pub(crate) fn column(&self, name: &str) -> Option<&str> {
+        self.columns().find(|(own, _)| own == name).map(|(_, declaration)| declaration)
+    }
+
+    /// The clause with its keyword, if the table has it.
+    pub(crate) fn line(&self, clause: &str) -> Option<String> {
+        Some(self.get(clause)).filter(|it| !it.is_empty()).map(|text| format!("{clause} {text}"))
+    }
+
+    /// What follows the name in CREATE TABLE, without any replication.
+    pub fn sql(&self) -> String {
+        let clauses = Vec::from_iter(CLAUSES.iter().filter_map(|it| self.line(it)));
+        format!("({}) {}", self.elements.join(", "), clauses.join(" "))
+    }
+
+    /// The same for a candidate, which replicates between the same servers as a target with this engine.
+    pub fn sql_beside(&self, target: &Engine, in_replicated_database: bool) -> String {
+        let engine = Engine::parse(self.get("ENGINE ="));
+        let engine = if self.is_replicated && !target.is_replicated() {
+            engine.replicated(in_replicated_database)
+        } else {
+            engine.replicated_like(target)
+        };
+        let mut shape = self.clone();
+        shape.set("ENGINE =", engine.with_fresh_path());
+        shape.sql()
     }
 }
 
@@ -110,9 +151,19 @@ fn is_one_expression(text: &str) -> bool {
         .all(|pair| pair[0].end == pair[1].start || !pair.iter().all(|part| is_operand(&text[part.clone()])))
 }
 
-/// The content, if the text is one pair of parentheses.
-pub(super) fn inside(text: &str) -> Option<&str> {
-    text.trim().strip_prefix('(')?.strip_suffix(')').filter(|content| bracketed(content).is_some())
+/// The name of the column that this element declares. The server prints it in backticks, unlike the word INDEX.
+pub(crate) fn column_name(element: &str) -> Option<String> {
+    match tokenize(element)?.into_iter().next()? {
+        Token::Quoted(name) => Some(name),
+        _ => None,
+    }
+}
+
+/// Splits the declaration of a column before its default, its comment, its codec and so on.
+pub(crate) fn column_clauses(element: &str) -> Vec<&str> {
+    let begins = outer_parts(element).into_iter().filter(|it| COLUMN_CLAUSES.contains(&&element[it.clone()]));
+    let cuts = Vec::from_iter([0].into_iter().chain(begins.map(|it| it.start)).chain([element.len()]));
+    cuts.windows(2).map(|it| element[it[0]..it[1]].trim()).collect()
 }
 
 #[cfg(test)]
@@ -128,7 +179,12 @@ mod tests {
         assert_eq!(shape.sql(), format!("{columns} ENGINE = ReplacingMergeTree(ttl) {rest}"));
         assert_eq!(shape.key("ORDER BY"), ["ttl", "f(1, 2)"]);
         assert_eq!(shape.key("PRIMARY KEY"), [""; 0]);
-        for other in ["ENGINE = Memory", "ENGINE = MergeTree ORDER BY a AS SELECT 1", "ORDER BY a"] {
+        for other in [
+            "ENGINE = Memory",
+            "ENGINE = MergeTree ORDER BY a AS SELECT 1",
+            "ENGINE = MergeTree ORDER BY a TTL b PARALLEL WITH DROP TABLE u",
+            "ORDER BY a",
+        ] {
             assert_eq!(Shape::parse(&format!("CREATE TABLE t (`a` UInt8) {other}")), None);
         }
     }

@@ -1,0 +1,219 @@
+//! Y-16: creates the candidate of a rebuild whose spec names none, and drops it if the rebuild ends without a switch.
+
+use super::failure::{done, refused, result_of};
+use super::pair::{Pair, table_on};
+use super::port::{NewTable, Question, RebuildPort, Statement};
+use super::reader::{NOT_DETERMINISTIC, Reader};
+use super::request::Request;
+use super::run::Run;
+use super::settings::LATE_MS;
+use super::stop::{Step, Stop, waits};
+use crate::observation::rebuild::{Server, SnapshotRequest, Table, TableSnapshot};
+use crate::rebuild::method::Method;
+use crate::rebuild::redesign::difference::{difference, own_elements};
+use crate::rebuild::redesign::limits::{
+    OWN_CANDIDATE, check_keys, check_origin, check_settings, new_functions,
+};
+use crate::rebuild::redesign::{Redesign, Refusal, invalid, shape_of};
+use crate::record::rebuild::{Creation, Rebuild, Variant};
+use crate::sql::engine::{Engine, LOOSE_DIMENSIONS};
+use crate::sql::parse::TableName;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::identity::{FenceToken, Names};
+use crate::types::rule::Rule;
+use crate::types::server_error::QueryError::{Code, NoAnswer};
+use crate::types::server_error::{QueryError, SYNTAX_ERROR};
+use std::collections::BTreeSet;
+
+const SEE_THE_LOG: &str =
+    "for the server's message, try the CREATE on a test server, or see system.query_log";
+
+/// Decides what to create, or refuses the definition. It only reads.
+pub(super) async fn prepare(
+    port: &impl RebuildPort,
+    request: &Request,
+    redesign: &Redesign,
+) -> Result<Creation, Finding> {
+    let snapshot = definitions(port, &request.names).await?;
+    let targets = targets(&request.names, &snapshot)?;
+    let &(server, target) = targets.first().ok_or_else(crate::driver::intent::invariant)?;
+    let reader = Reader { port, method: &Method::default(), server };
+    let wrong = |why: String| invalid(&redesign.fields(Into::into), &why);
+
+    let old = shape_of(&target.create_query)?;
+    let draft = redesign.draft(&old, &request.dropped_columns).map_err(Refusal::finding)?;
+    let printed =
+        reader.ask(Question::Formatted(draft)).await.map_err(|error| match reader.refused(error) {
+            why if why.code != ErrorCode::CapabilityMissing => why,
+            _ => wrong(format!("ClickHouse cannot parse it as one CREATE TABLE: {error}; {SEE_THE_LOG}")),
+        })?;
+    let printed = String::from_iter(printed.into_iter().map(|it| it.partition));
+    let mut new = redesign.shape(&printed).map_err(Refusal::finding)?;
+
+    check_origin(redesign, &new, target).map_err(Refusal::finding)?;
+    check_keys(&new).map_err(wrong)?;
+    check_settings(&old, &new).map_err(wrong)?;
+    for function in new_functions(&old, &new).map_err(wrong)? {
+        match reader.try_function(&function).await {
+            Err(NOT_DETERMINISTIC) => {
+                return Err(wrong(format!(
+                    "a new expression calls {function}(), which is not deterministic; use only the row's columns, or {OWN_CANDIDATE}"
+                )));
+            }
+            // This is a keyword, or a function with a syntax of its own.
+            Ok(()) | Err(Code(SYNTAX_ERROR)) => {}
+            Err(error) => return Err(reader.refused(error)),
+        }
+    }
+    if [&old, &new].iter().all(|it| it.get("ENGINE =") == "AggregatingMergeTree")
+        && port.has_table_setting(LOOSE_DIMENSIONS).await
+    {
+        new.add_setting(LOOSE_DIMENSIONS, "1");
+    }
+    let hex = FenceToken::draw(&port.random()).to_string();
+    Ok(Creation {
+        uuid: [&hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..]].join("-"),
+        definition: new.sql(),
+        is_replicated: new.is_replicated,
+        target_designs: targets.iter().map(|(_, it)| it.design()).collect(),
+    })
+}
+
+async fn definitions(port: &impl RebuildPort, names: &Names) -> Result<TableSnapshot, Finding> {
+    port.snapshot(&SnapshotRequest::without_parts(names, Vec::new())).await.whole()
+}
+
+fn targets<'a>(names: &Names, snapshot: &'a TableSnapshot) -> Result<Vec<(&'a Server, &'a Table)>, Finding> {
+    snapshot.servers.iter().map(|server| Ok((server, table_on(server, names, &names.target)?))).collect()
+}
+
+fn candidate(names: &Names) -> TableName {
+    TableName { database: names.database.clone(), table: names.candidate.clone() }
+}
+
+/// Sends the CREATE to each server that lacks the table. Once all have it, this says whether there is anything to rebuild.
+pub(super) async fn create(run: &mut Run<'_, impl RebuildPort>, creation: &Creation) -> Step<bool> {
+    let (request, table) = (run.request, candidate(&run.request.names));
+    let snapshot = definitions(run.port, &request.names).await?;
+    let mut lacking = targets(&request.names, &snapshot)?;
+    lacking.retain(|(server, _)| server.named(&table).is_none());
+    let Some(&(server, target)) = lacking.first() else {
+        return has_work(run, &Pair::all(&request.names, &snapshot)?);
+    };
+    if target.in_replicated_database {
+        if lacking.len() < snapshot.servers.len() {
+            return Err(
+                waits(Rule::Y16, format!("waiting for {} to create the candidate", server.label)).into()
+            );
+        }
+        lacking.truncate(1);
+    }
+    let mut orders = Vec::new();
+    for (server, target) in &lacking {
+        orders.push(run.journal.order(&server.uuid, Statement::Create(new_table(&table, creation, target)?)));
+    }
+    run.save().await?;
+    // The pass may be dropped before the answers come, and a late CREATE must not follow the DROP.
+    let late_until_ms = *run.late_until_ms;
+    *run.late_until_ms = run.now_ms() + LATE_MS;
+    let results = Vec::from_iter(run.journal.send(orders).await?.into_iter().map(result_of));
+    if !results.contains(&Err(NoAnswer)) {
+        *run.late_until_ms = late_until_ms;
+    }
+    for ((server, _), result) in lacking.iter().zip(results) {
+        result.map_err(|error| not_created(request, server, error))?;
+    }
+    Err(Stop::Later(0, None))
+}
+
+fn new_table(name: &TableName, creation: &Creation, target: &Table) -> Result<NewTable, Finding> {
+    let (old, mut new) = (shape_of(&target.create_query)?, shape_of(&creation.definition)?);
+    new.is_replicated = creation.is_replicated;
+    let engine = Engine::of_table(&target.engine_full, &target.uuid);
+    Ok(NewTable {
+        name: name.clone(),
+        uuid: (!target.in_replicated_database).then(|| creation.uuid.clone()),
+        definition: new.sql_beside(&engine, target.in_replicated_database),
+        target: target.name.clone(),
+        flattens_nested: !old.elements.iter().any(|it| it.contains("` Nested(")),
+        has_new_elements: own_elements(&new, &old).next().is_some(),
+        has_new_ttl: new.ttls().any(|ttl| old.ttls().all(|own| own != ttl)),
+    })
+}
+
+fn not_created(request: &Request, server: &Server, error: QueryError) -> Stop {
+    let why = refused("the CREATE of the candidate", &server.label, error);
+    match (why.code, &request.definition) {
+        (ErrorCode::AccessDenied, _) => Stop::Wait(why.remedied(
+            "The rebuildUser may not create tables. The platform team allows that with the statements that `grants --rebuild-creates` prints. Or create the candidate with your own ClickHouse login.",
+        )),
+        (ErrorCode::CapabilityMissing, Some(redesign)) => {
+            let why = format!("{} refuses the table with {error}; {SEE_THE_LOG}", server.label);
+            Stop::Fail(invalid(&redesign.fields(Into::into), &why))
+        }
+        _ => Stop::Wait(why),
+    }
+}
+
+fn has_work<P>(run: &Run<'_, P>, pairs: &[Pair<'_>]) -> Step<bool> {
+    let mut differs = false;
+    for Pair { server, tables } in pairs {
+        if !is_own(&run.record, tables.new) {
+            let message = format!(
+                "candidate: another table has its name on {}; create a new TableRebuild",
+                server.label
+            );
+            return Err(Stop::Fail(Rule::Y16.blocks(ErrorCode::CandidateInvalid, message)));
+        }
+        differs |= !difference(&shape_of(&tables.old.create_query)?, &shape_of(&tables.new.create_query)?)
+            .is_empty();
+    }
+    if !differs && !run.request.expressions.is_empty() {
+        let why = format!(
+            "the target has this definition already, so its values might be converted a second time; remove columns, or {OWN_CANDIDATE}"
+        );
+        return Err(Stop::Fail(invalid("columns", &why)));
+    }
+    Ok(differs || run.request.variant != Variant::Plain)
+}
+
+/// The definition was made from the target's and checked against it, so the switch would undo a later ALTER.
+pub(super) fn check_unaltered(creation: &Creation, pairs: &[Pair<'_>]) -> Step<()> {
+    if BTreeSet::from_iter(pairs.iter().map(|it| it.tables.old.design())) == creation.target_designs {
+        return Ok(());
+    }
+    let message = "target: it was altered after the candidate was created; start the rebuild again";
+    Err(Stop::Fail(Rule::Y3.blocks(ErrorCode::IdentityDrift, message)))
+}
+
+/// A Replicated database chooses the UUID itself. Until the record has that, the name decides, because no EXCHANGE can have used it.
+fn is_own(record: &Rebuild, candidate: &Table) -> bool {
+    match &record.creation {
+        Some(creation) => candidate.in_replicated_database || candidate.uuid == creation.uuid,
+        None => record.owns_candidate && record.uuids.new.contains(&candidate.uuid),
+    }
+}
+
+/// The servers that must get a DROP for the candidate that this rebuild has created.
+pub(super) fn holders<'a>(record: &Rebuild, snapshot: &'a TableSnapshot) -> Vec<&'a Server> {
+    let mut found = snapshot.among(&[candidate(&record.names)]);
+    // If its name holds another table anywhere, somebody has exchanged tables by hand, and its replicas may be in use.
+    if !found.iter().all(|(_, it)| is_own(record, it)) {
+        return Vec::new();
+    }
+    if found.iter().any(|(_, it)| it.in_replicated_database) {
+        found.truncate(1);
+    }
+    found.into_iter().map(|(server, _)| server).collect()
+}
+
+/// Sends the DROP to these servers.
+pub(super) async fn drop_on(run: &Run<'_, impl RebuildPort>, servers: &[&Server]) -> Step<()> {
+    let order = |it: &&Server| run.journal.order(&it.uuid, Statement::Drop(candidate(&run.record.names)));
+    for (server, outcome) in servers.iter().zip(run.journal.send(servers.iter().map(order).collect()).await?)
+    {
+        done("the DROP of the candidate", &server.label, outcome)?;
+    }
+    Ok(())
+}

@@ -1,0 +1,150 @@
+//! The way of a rebuild to a record that has both of its tables.
+
+use super::creation;
+use super::journal::Journal;
+use super::pair::Pair;
+use super::port::RebuildPort;
+use super::query_log::SurveyedLogs;
+use super::request::Request;
+use super::run::Run;
+use super::stop::{Step, Stop};
+use super::survey::{Survey, first_survey};
+use super::view::View;
+use crate::observation::rebuild::{Both, Table};
+use crate::record::rebuild::{Attempts, Creation, Ending, Group, Proved, Rebuild, Stage, Variant};
+use crate::record::{Owner, Record};
+use crate::types::canonical::Digest;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::identity::target_key;
+use crate::types::rule::Rule;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// What a rebuild would refuse, without its record or its publication. It changes nothing.
+///
+/// # Errors
+/// The first objection.
+pub async fn plan(port: &impl RebuildPort, request: &Request, view: &mut View) -> Result<(), Finding> {
+    let Some(redesign) = &request.definition else {
+        return first_survey(port, request, &mut SurveyedLogs::default(), view).await.map(drop);
+    };
+    creation::prepare(port, request, redesign).await?;
+    let warning = "the definition was only parsed, because all else needs the new table; apply the object with suspend: true to see all";
+    view.warnings.push(warning.to_owned());
+    Ok(())
+}
+
+/// Makes the first record, unless something refuses the rebuild.
+pub(super) async fn first_record<P: RebuildPort>(
+    port: &P,
+    request: &Request,
+    journal: &Journal<'_, P>,
+    logs: &mut SurveyedLogs,
+    view: &mut View,
+) -> Result<Rebuild, Finding> {
+    check_target(request, journal).await?;
+    match &request.definition {
+        Some(redesign) => {
+            let creation = creation::prepare(port, request, redesign).await?;
+            Ok(Rebuild { creation: Some(creation), ..without_tables(request) })
+        }
+        None => with_tables(request, &first_survey(port, request, logs, view).await?),
+    }
+}
+
+/// Y-16: creates the candidate, and then gives the record its tables, or else its ending.
+pub(super) async fn with_own_candidate(
+    run: &mut Run<'_, impl RebuildPort>,
+    creation: &Creation,
+    logs: &mut SurveyedLogs,
+) -> Step<()> {
+    check_target(run.request, &run.journal).await?;
+    if !creation::create(run, creation).await? {
+        run.record.ending = Some(Ending::Unchanged);
+        return Ok(());
+    }
+    let survey = first_survey(run.port, run.request, logs, run.view).await.map_err(|why| {
+        // Only another definition can help, and its object could not start while this one has the record.
+        let is_final = matches!(why.code, ErrorCode::CandidateInvalid | ErrorCode::SpecInvalid)
+            && (why.is_about(Rule::Y1) || why.is_about(Rule::Y5));
+        if is_final { Stop::Fail(why) } else { Stop::Wait(why) }
+    })?;
+    creation::check_unaltered(creation, &Pair::all(&run.request.names, &survey.snapshot)?)?;
+    run.record = with_tables(run.request, &survey)?;
+    Ok(())
+}
+
+/// Reads the record that the target's publications have left.
+async fn check_target(request: &Request, journal: &Journal<'_, impl RebuildPort>) -> Result<(), Finding> {
+    let names = &request.names;
+    let key = target_key(request.root, &names.cluster, &names.database, &names.target);
+    let Some(found) = journal.read(&key.to_string()).await? else { return Ok(()) };
+    let Ok((record, extension)) = Record::decode_extended(&found.row) else { return Ok(()) };
+    if extension.placement.is_some() || extension.transition.is_some() {
+        let message = "target: it has a TablePlacement, and a rebuild needs the table on every replica";
+        return Err(Rule::Y1.blocks(ErrorCode::UnsupportedTopology, message));
+    }
+    if !record.phase.is_final() {
+        let Owner { namespace, name, .. } = &record.payload.owner;
+        let message = format!("waiting for {namespace}/{name}, which is changing the target");
+        return Err(Rule::C8.waits(ErrorCode::AuthorityConflict, message));
+    }
+    let was_used = record.recent_with_self(found.version).iter().any(|it| it.candidate == names.candidate);
+    if was_used && request.definition.is_some() {
+        let message = "candidate: this rebuild has run before, and a later one has taken its record; its publication says how it ended";
+        return Err(Rule::Y16.blocks(ErrorCode::CandidateInvalid, message));
+    }
+    Ok(())
+}
+
+fn with_tables(request: &Request, survey: &Survey) -> Result<Rebuild, Finding> {
+    let pairs = Pair::all(&request.names, &survey.snapshot)?;
+    let group =
+        |pair: &Pair<'_>| Group { tables: pair.group(), proved: Some(Proved::default()), ..Group::default() };
+    Ok(Rebuild {
+        definitions: pairs[0].tables.map(Table::definition),
+        unequal_options: pairs.iter().flat_map(|it| it.tables.old.unequal_options(it.tables.new)).collect(),
+        uuids: Both {
+            old: pairs.iter().map(|pair| pair.tables.old.uuid.clone()).collect(),
+            new: pairs.iter().map(|pair| pair.tables.new.uuid.clone()).collect(),
+        },
+        counted: survey.method.keeps_row_counts() && !survey.variant.crosses_shards(),
+        groups: Pair::first_of_groups(&pairs).iter().map(group).collect(),
+        started_seconds: survey.snapshot.taken_ms() / 1_000,
+        compared_ms: Some(survey.snapshot.taken_ms()),
+        variant: survey.variant.clone(),
+        ..without_tables(request)
+    })
+}
+
+fn without_tables(request: &Request) -> Rebuild {
+    Rebuild {
+        owner: request.owner.clone(),
+        names: request.names.clone(),
+        publication: request.publication.clone(),
+        stage: Stage::Pending,
+        creation: None,
+        owns_candidate: request.definition.is_some(),
+        definitions: Both::default().map(Digest::of_bytes),
+        unequal_options: BTreeSet::new(),
+        designs: BTreeSet::new(),
+        uuids: Both::default(),
+        counted: false,
+        groups: Vec::new(),
+        corrections: 0,
+        started_seconds: 0,
+        hidden_changes: 0,
+        replaced: Vec::new(),
+        feeders: Vec::new(),
+        consumers: Vec::new(),
+        paused_ms: None,
+        pauses_ms: Vec::new(),
+        attempts: Attempts { generation: request.generation, pauses: 0 },
+        ending: None,
+        late_blocks: BTreeMap::new(),
+        comparison: None,
+        compared_ms: None,
+        query_log_missing: false,
+        variant: Variant::Plain,
+    }
+}

@@ -1,0 +1,156 @@
+//! Y-16: how two tables differ. Both must exist, because only CREATE gives types, codecs and functions their one spelling.
+
+use crate::sql::engine::LOOSE_DIMENSIONS;
+use crate::sql::lexer::has_name;
+use crate::sql::quoting::identifier;
+use crate::sql::shape::{CLAUSES, Shape, column_clauses, column_name};
+
+/// A longer advice would be cut in the status.
+const ADVICE_BYTES_MAX: usize = 1_000;
+
+/// The lines that only the old table has, after `-`, and those that only the new one has, after `+`.
+pub fn difference(old: &Shape, new: &Shape) -> Vec<String> {
+    let only = |sign: char, this: &Shape, that: &Shape| -> Vec<String> {
+        let clauses = changed_clauses(old, new).filter_map(|it| this.line(it));
+        own_elements(this, that).cloned().chain(clauses).map(|line| format!("{sign} {line}")).collect()
+    };
+    let mut lines = [only('-', old, new), only('+', new, old)].concat();
+    match (old.is_replicated, new.is_replicated) {
+        (false, true) => lines.push("the table becomes replicated".to_owned()),
+        (true, false) => lines.push("the table is no longer replicated".to_owned()),
+        _ => {}
+    }
+    let order = shared_columns(new, new);
+    if !order.starts_with(&shared_columns(old, new)) {
+        lines.push(format!("the columns are in another order: {}", order.join(", ")));
+    }
+    lines
+}
+
+/// The columns, indexes, projections and constraints that the other table does not have in the same form.
+pub(crate) fn own_elements<'a>(this: &'a Shape, other: &'a Shape) -> impl Iterator<Item = &'a String> {
+    this.elements.iter().filter(|it| !other.elements.contains(it))
+}
+
+/// The columns of both tables, in the order of the first.
+fn shared_columns(this: &Shape, other: &Shape) -> Vec<String> {
+    let others = Vec::from_iter(other.columns().map(|(name, _)| name));
+    this.columns().map(|(name, _)| name).filter(|name| others.contains(name)).collect()
+}
+
+pub(super) fn changed_clauses(old: &Shape, new: &Shape) -> impl Iterator<Item = &'static str> {
+    CLAUSES.into_iter().filter(|clause| meaning(old, clause) != meaning(new, clause))
+}
+
+/// It is the same for the spellings of a clause that a server keeps apart.
+fn meaning(shape: &Shape, clause: &str) -> Vec<String> {
+    let mut items = shape.key(clause);
+    if clause == "PRIMARY KEY" && items == shape.key("ORDER BY") {
+        items.clear();
+    } else if clause == "PRIMARY KEY" && !shape.get(clause).is_empty() {
+        // An empty primary key is not the same as none.
+        items.push(String::new());
+    } else if clause == "SETTINGS" {
+        items.retain(|it| !it.starts_with(LOOSE_DIMENSIONS));
+        items.sort();
+    }
+    items
+}
+
+/// Names the statements that make the same change without a rebuild. `table` may end with `ON CLUSTER`.
+pub fn alter_instead(table: &str, old: &Shape, new: &Shape) -> Option<String> {
+    if old.is_replicated != new.is_replicated || shared_columns(old, new) != shared_columns(new, old) {
+        return None;
+    }
+    let mut commands = column_commands(old, new)?;
+    for element in own_elements(old, new).filter(|it| column_name(it).is_none()) {
+        commands.insert(0, format!("DROP {}", index_name(element)?));
+    }
+    for element in own_elements(new, old).filter(|it| column_name(it).is_none()) {
+        commands.extend([format!("ADD {element}"), format!("MATERIALIZE {}", index_name(element)?)]);
+    }
+    for clause in changed_clauses(old, new) {
+        match (clause, new.line(clause)) {
+            ("TTL" | "COMMENT", Some(line)) => commands.push(format!("MODIFY {line}")),
+            ("TTL", None) => commands.push("REMOVE TTL".to_owned()),
+            ("SETTINGS", _) => commands.extend(setting_commands(old, new)?),
+            _ => return None,
+        }
+    }
+    let statements = Vec::from_iter(commands.iter().map(|it| format!("ALTER TABLE {table} {it};")));
+    let advice = format!("ALTER can make this change without a rebuild: {}", statements.join(" "));
+    (!commands.is_empty() && advice.len() <= ADVICE_BYTES_MAX).then_some(advice)
+}
+
+/// Gives `INDEX name`, unless the element is something else or its name is quoted.
+fn index_name(element: &str) -> Option<String> {
+    let name = element.strip_prefix("INDEX ")?.split(' ').next().filter(|it| !it.starts_with('`'))?;
+    Some(format!("INDEX {name}"))
+}
+
+fn column_commands(old: &Shape, new: &Shape) -> Option<Vec<String>> {
+    let dropped = old.columns().filter(|(name, _)| new.column(name).is_none());
+    let mut commands = Vec::from_iter(dropped.map(|(name, _)| format!("DROP COLUMN {}", identifier(&name))));
+    let mut place = "FIRST".to_owned();
+    for (name, declaration) in new.columns() {
+        match old.column(&name) {
+            None => commands.push(format!("ADD COLUMN {declaration} {place}")),
+            Some(before) if before == declaration => {}
+            Some(before) if can_modify(old, &name, before, declaration) => {
+                commands.push(format!("MODIFY COLUMN {declaration}"))
+            }
+            Some(_) => return None,
+        }
+        place = format!("AFTER {}", identifier(&name));
+    }
+    Some(commands)
+}
+
+/// MODIFY COLUMN keeps a clause that it does not name, and refuses most changes of a column that something else reads.
+fn can_modify(old: &Shape, name: &str, before: &str, after: &str) -> bool {
+    let keywords = |it: &str| Vec::from_iter(column_clauses(it)[1..].iter().map(|it| format!("{it:.3}")));
+    let others = old.elements.iter().map(String::as_str).filter(|it| *it != before);
+    keywords(before).iter().all(|it| keywords(after).contains(it))
+        && !others.chain(CLAUSES.map(|it| old.get(it))).any(|it| has_name(it, name))
+        && !["Nullable(", "AggregateFunction("].iter().any(|it| before.contains(it))
+        && !["ALIAS", "EPHEMERAL"].iter().any(|it| has_name(after, it))
+}
+
+fn setting_commands(old: &Shape, new: &Shape) -> Option<Vec<String>> {
+    let (old, new) = (old.settings(), new.settings());
+    let reset =
+        old.keys().filter(|name| !new.contains_key(*name)).map(|name| format!("RESET SETTING {name}"));
+    let changed = new.iter().filter(|(name, value)| old.get(*name) != Some(value));
+    let commands =
+        Vec::from_iter(reset.chain(changed.map(|(name, value)| format!("MODIFY SETTING {name} = {value}"))));
+    let is_fixed =
+        |command: &String| ["granularity", "storage_policy", "disk"].iter().any(|it| command.contains(it));
+    (!commands.iter().any(is_fixed)).then_some(commands)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // proves: Y-16
+    #[test]
+    fn only_another_meaning_is_a_difference() {
+        let table = |clauses: &str| {
+            Shape::parse(&format!("(`a` UInt8, `b` UInt8) ENGINE = MergeTree {clauses}")).unwrap()
+        };
+        let old = table("ORDER BY a SETTINGS x = 1, y = 2");
+        for same in [
+            "PARTITION BY tuple() ORDER BY tuple(a) SETTINGS x = 1, y = 2",
+            "PRIMARY KEY a ORDER BY (a) SETTINGS y = 2, x = 1",
+        ] {
+            assert_eq!(difference(&old, &table(same)), [""; 0], "{same}");
+        }
+        for (other, added) in [
+            ("PRIMARY KEY tuple() ORDER BY a SETTINGS x = 1, y = 2", "+ PRIMARY KEY tuple()"),
+            ("ORDER BY (a, b) SETTINGS x = 1, y = 2", "+ ORDER BY (a, b)"),
+            ("ORDER BY a SETTINGS x = 2, y = 1", "+ SETTINGS x = 2, y = 1"),
+        ] {
+            assert_eq!(difference(&old, &table(other)).pop().unwrap(), added);
+        }
+    }
+}

@@ -1,0 +1,158 @@
+//! Y-16: what a manifest's definition may have that the target has not. Its author needs no ClickHouse login, and its expressions
+//! later run as the writers, or in merges.
+
+use super::difference::{changed_clauses, own_elements};
+use super::{Field, ONE_CREATE, Redesign, Refusal};
+use crate::observation::rebuild::Table;
+use crate::rebuild::backfill::query::functions;
+use crate::rebuild::expression::{bare, reads_elsewhere};
+use crate::sql::engine::{Engine, LOOSE_DIMENSIONS};
+use crate::sql::lexer::{Token, lex, tokenize};
+use crate::sql::shape::{Shape, column_clauses, column_name};
+use std::collections::BTreeSet;
+
+/// None of these reaches beyond the table, or removes a row.
+const SETTINGS: [&str; 21] = [
+    LOOSE_DIMENSIONS,
+    "allow_experimental_reverse_key",
+    "allow_nullable_key",
+    "deduplicate_merge_projection_mode",
+    "enable_block_number_column",
+    "enable_block_offset_column",
+    "index_granularity",
+    "index_granularity_bytes",
+    "lightweight_mutation_projection_mode",
+    "max_compress_block_size",
+    "merge_with_ttl_timeout",
+    "min_age_to_force_merge_on_partition_only",
+    "min_age_to_force_merge_seconds",
+    "min_bytes_for_wide_part",
+    "min_compress_block_size",
+    "min_rows_for_wide_part",
+    "non_replicated_deduplication_window",
+    "ratio_of_defaults_for_sparse_serialization",
+    "replicated_deduplication_window",
+    "replicated_deduplication_window_seconds",
+    "ttl_only_drop_parts",
+];
+/// A default may call these, although they are not deterministic. They are in lower case.
+const FOR_DEFAULTS: [&str; 10] = [
+    "now",
+    "now64",
+    "today",
+    "yesterday",
+    "current_date",
+    "current_timestamp",
+    "utctimestamp",
+    "utc_timestamp",
+    "generateuuidv4",
+    "generateuuidv7",
+];
+/// The functions whose names begin like this read another table.
+const LOOKUPS: [&str; 5] = ["dictGet", "dictHas", "dictIsIn", "joinGet", "hasColumnInTable"];
+pub(crate) const OWN_CANDIDATE: &str = "create the candidate with your own ClickHouse login";
+
+/// Refuses a statement before the CREATE, and a Keeper path that was meant for another table. Neither would be used.
+pub(crate) fn check_origin(redesign: &Redesign, new: &Shape, target: &Table) -> Result<(), Refusal> {
+    let tokens = lex(redesign.sql.as_deref().unwrap_or_default());
+    let head = tokens.split(|it| *it == Token::Symbol('(')).next().unwrap_or_default();
+    let has = |word: &str| head.iter().any(|it| it.is_word(word));
+    let is_create = has("CREATE") && has("TABLE") && !has("AS") && !head.contains(&Token::Symbol(';'));
+    if !(head.is_empty() || is_create) {
+        return Err(Field::Sql.refused(ONE_CREATE));
+    }
+    let Some(path) = new.keeper_path.as_ref().filter(|it| !it.contains("{uuid}") && !it.contains("{table}"))
+    else {
+        return Ok(());
+    };
+    // A rebuild has added the UUID to the path with which the table was first created.
+    let first = |path: &str| {
+        let path = path.replace("{database}", &target.name.database).replace(&target.uuid, "{uuid}");
+        path.trim_end_matches("_{uuid}").trim_end_matches('/').to_owned()
+    };
+    if Engine::parse(&target.engine_full).keeper_path().is_some_and(|own| first(&own) == first(path)) {
+        return Ok(());
+    }
+    Err(Field::Sql.refused(
+        "its Keeper path is not the target's; leave out the path and the replica's name, because the new table gets its own",
+    ))
+}
+
+/// The CREATE would fail too, but a status shows only the number of a server's error.
+pub(crate) fn check_keys(new: &Shape) -> Result<(), String> {
+    let is_unknown = |name: &String| {
+        // The name may be that of a field of a Nested column.
+        new.column(name).is_none() && !name.contains('.')
+    };
+    for clause in ["PARTITION BY", "PRIMARY KEY", "ORDER BY"] {
+        if let Some(name) = new.key(clause).iter().filter_map(|it| bare(it)).find(is_unknown) {
+            return Err(format!(
+                "{clause} names {name}, but the new table has no such column; correct the key"
+            ));
+        }
+    }
+    Ok(())
+}
+
+pub(crate) fn check_settings(old: &Shape, new: &Shape) -> Result<(), String> {
+    // Settings that follow the comment would be those of the statement.
+    if !matches!(lex(new.get("COMMENT")).as_slice(), [] | [Token::Text(_)]) {
+        return Err("nothing may follow the table's COMMENT".to_owned());
+    }
+    for setting in new.key("SETTINGS") {
+        let tokens = tokenize(&setting).unwrap_or_default();
+        if !matches!(
+            tokens.as_slice(),
+            [Token::Word(_), Token::Symbol('='), _]
+                | [Token::Word(_), Token::Symbol('='), Token::Symbol('-'), _]
+        ) {
+            return Err(format!(
+                "each setting needs one plain value, and an inline disk is refused; for such a table, {OWN_CANDIDATE}"
+            ));
+        }
+    }
+    let (old, new) = (old.settings(), new.settings());
+    // Without the target's own storage, the rows would move to the default disk.
+    let mut names = new.keys().map(String::as_str).chain(["storage_policy", "disk"]);
+    match names.find(|name| old.get(*name) != new.get(*name) && !SETTINGS.contains(name)) {
+        Some(name) => Err(format!(
+            "a manifest cannot change the setting {name}; write it as the target has it, or {OWN_CANDIDATE}"
+        )),
+        None => Ok(()),
+    }
+}
+
+/// Refuses a new expression that reads more than its row. Gives the functions that a server must call deterministic.
+pub(crate) fn new_functions(old: &Shape, new: &Shape) -> Result<BTreeSet<String>, String> {
+    let mut called = BTreeSet::new();
+    for element in own_elements(new, old) {
+        let Some(name) = column_name(element) else {
+            called.extend(functions_over_the_row(element)?);
+            continue;
+        };
+        let before = old.column(&name).map(column_clauses).unwrap_or_default();
+        let mut clauses = column_clauses(element);
+        clauses.retain(|it| !before.contains(it));
+        let own = functions_over_the_row(&clauses.join(" "))?.into_iter();
+        called.extend(own.filter(|it| !FOR_DEFAULTS.contains(&it.to_lowercase().as_str())));
+    }
+    for clause in changed_clauses(old, new) {
+        called.extend(functions_over_the_row(new.get(clause))?);
+    }
+    Ok(called)
+}
+
+fn functions_over_the_row(text: &str) -> Result<BTreeSet<String>, String> {
+    let (mut tokens, called) = (tokenize(text).ok_or(ONE_CREATE)?, functions(text));
+    // A projection's own SELECT can have no FROM.
+    if text.starts_with("PROJECTION ") && tokens.get(3).is_some_and(|it| it.is_word("SELECT")) {
+        tokens.remove(3);
+    }
+    let looks_up = called.iter().any(|name| LOOKUPS.iter().any(|it| name.starts_with(it)));
+    if looks_up || (0..tokens.len()).any(|at| reads_elsewhere(&tokens[at..])) {
+        return Err(format!(
+            "a new expression reads another table, a dictionary or a file; use only the row's columns, or {OWN_CANDIDATE}"
+        ));
+    }
+    Ok(called)
+}

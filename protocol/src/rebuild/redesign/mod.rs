@@ -1,0 +1,159 @@
+//! Y-16: the definition of a candidate, for the command and for the operator.
+//!
+//! [`Redesign::draft`] makes one text of the author's SQL. A server parses that and prints it, without running it. [`Redesign::shape`]
+//! splits what it has printed, and the CREATE is put together from those parts.
+
+pub(crate) mod difference;
+pub(crate) mod limits;
+pub(crate) mod ttl;
+
+use crate::sql::engine::Engine;
+use crate::sql::lexer::{bracketed, from_first_bracket, has_name, inside, outer_parts};
+use crate::sql::shape::{Shape, column_clauses, column_name};
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::rule::Rule;
+
+const ONE_CREATE: &str = "write one CREATE TABLE with its columns and an engine of the MergeTree family, as SHOW CREATE TABLE prints it, without AS and without a clause that this version does not know";
+
+/// The author's SQL for each change. Without any, the candidate is like the target.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Redesign {
+    pub order_by: Option<String>,
+    pub partition_by: Option<String>,
+    pub engine: Option<String>,
+    /// A whole CREATE TABLE, or what follows its name.
+    pub sql: Option<String>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::IntoStaticStr)]
+#[strum(serialize_all = "camelCase", prefix = "definition.")]
+#[non_exhaustive]
+pub enum Field {
+    OrderBy,
+    PartitionBy,
+    Engine,
+    Sql,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Refusal {
+    pub field: Field,
+    pub why: String,
+}
+
+impl Field {
+    fn refused(self, why: impl Into<String>) -> Refusal {
+        Refusal { field: self, why: why.into() }
+    }
+}
+
+impl Refusal {
+    pub(crate) fn finding(self) -> Finding {
+        invalid(self.field.into(), &self.why)
+    }
+}
+
+pub(crate) fn invalid(fields: &str, why: &str) -> Finding {
+    Rule::Y16.blocks(ErrorCode::SpecInvalid, format!("{fields}: {why}"))
+}
+
+pub(crate) fn shape_of(create: &str) -> Result<Shape, Finding> {
+    Shape::parse(create).ok_or_else(|| {
+        let message = "target: it is not a MergeTree table, or has a clause that this version does not know; name the local table, or create the candidate yourself";
+        Rule::Y16.blocks(ErrorCode::TargetInvalid, message)
+    })
+}
+
+/// A server's syntax error would not say that the cause is a further statement, such as the Down section of a migration.
+fn after_the_name(create: &str) -> Result<&str, Refusal> {
+    let rest = from_first_bracket(create).ok_or(Field::Sql.refused(ONE_CREATE))?;
+    let mut after = outer_parts(rest).into_iter().skip_while(|part| &rest[part.clone()] != ";");
+    let Some(second) = after.find(|part| &rest[part.clone()] != ";") else { return Ok(rest) };
+    let line = create[..create.len() - rest.len() + second.end].lines().count();
+    Err(Field::Sql.refused(format!("another statement begins in line {line}; give only one CREATE TABLE")))
+}
+
+impl Redesign {
+    /// Names the fields that are given, for an error that any of them may have caused.
+    pub fn fields(&self, name: fn(Field) -> &'static str) -> String {
+        let all = [
+            (Field::OrderBy, &self.order_by),
+            (Field::PartitionBy, &self.partition_by),
+            (Field::Engine, &self.engine),
+            (Field::Sql, &self.sql),
+        ];
+        let given =
+            Vec::from_iter(all.iter().filter(|(_, text)| text.is_some()).map(|(field, _)| name(*field)));
+        if given.is_empty() { "definition".to_owned() } else { given.join(" or ") }
+    }
+
+    /// The text for `formatQuerySingleLine`. It must never be run.
+    ///
+    /// # Errors
+    /// A field would reach beyond its own clause.
+    pub fn draft(&self, target: &Shape, dropped: &[String]) -> Result<String, Refusal> {
+        let definition = match &self.sql {
+            Some(text) => after_the_name(text)?.to_owned(),
+            None => self.applied_to(target, dropped)?.sql(),
+        };
+        Ok(format!("CREATE TABLE t {definition}"))
+    }
+
+    fn applied_to(&self, target: &Shape, dropped: &[String]) -> Result<Shape, Refusal> {
+        let mut shape = target.clone();
+        shape.elements.retain(|it| column_name(it).is_none_or(|name| !dropped.contains(&name)));
+        for (field, clause, key) in [
+            (Field::PartitionBy, "PARTITION BY", &self.partition_by),
+            (Field::OrderBy, "ORDER BY", &self.order_by),
+        ] {
+            let Some(key) = key else { continue };
+            let list =
+                Some(inside(key).unwrap_or(key)).filter(|it| !it.trim().is_empty()).unwrap_or("tuple()");
+            shape.set(clause, bracketed(list).ok_or(field.refused("its brackets or quotes do not match"))?);
+            if target
+                .columns()
+                .any(|(name, it)| has_name(key, &name) && column_clauses(it)[0].contains("Nullable("))
+            {
+                shape.add_setting("allow_nullable_key", "1");
+            }
+        }
+        if let Some(engine) = &self.engine {
+            let engine = Engine::named(engine).map_err(|why| Field::Engine.refused(why))?;
+            if engine.name != "MergeTree" && shape.elements.iter().any(|it| it.starts_with("PROJECTION ")) {
+                shape.add_setting("deduplicate_merge_projection_mode", "'rebuild'");
+            }
+            shape.set("ENGINE =", engine.without_replication());
+        }
+        Ok(shape)
+    }
+
+    /// The new definition, from the draft as a server has printed it.
+    ///
+    /// # Errors
+    /// It is not one empty MergeTree table, or its new key lacks the sampling key.
+    pub fn shape(&self, printed: &str) -> Result<Shape, Refusal> {
+        let mut shape = Shape::parse(printed).ok_or_else(|| match (&self.order_by, &self.partition_by) {
+            (Some(_), _) => Field::OrderBy.refused("write only expressions over the columns, without AS"),
+            (_, Some(_)) => Field::PartitionBy.refused("write only expressions over the columns, without AS"),
+            _ => Field::Sql.refused(ONE_CREATE),
+        })?;
+        shape.is_replicated |=
+            self.engine.as_ref().is_some_and(|it| Engine::parse(it.trim()).is_replicated());
+        if self.order_by.is_some() {
+            let order = shape.key("ORDER BY");
+            // Without the clause, the primary key is the sorting key.
+            if !order.starts_with(&shape.key("PRIMARY KEY")) {
+                shape.set("PRIMARY KEY", String::new());
+            }
+            if let Some(sample) = shape.key("SAMPLE BY").iter().find(|it| !order.contains(it)) {
+                return Err(Field::OrderBy.refused(format!(
+                    "the table has SAMPLE BY {sample}, which must be part of the key. Add it, or give a whole definition without that clause"
+                )));
+            }
+        }
+        Ok(shape)
+    }
+}

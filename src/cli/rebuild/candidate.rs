@@ -1,0 +1,192 @@
+//! With a ClickHouse login, the command creates the candidate itself, and names it in the TableRebuild.
+
+use super::cancel::UUIDS_ANNOTATION;
+use super::subject::Subject;
+use crate::api::{Rebalance, RebuildDefinition, TableRebuild};
+use crate::cli::publish::discard;
+use crate::cli::submit::{DRY_RUN, Stop, note};
+use crate::cli::target::{Table, Wanted, published, uuid};
+use crate::cluster_access::rebuild::redesign;
+use crate::loader::{Candidate, Route, Session, Target, distributed_over};
+use k8s_openapi::jiff::Timestamp;
+use publication_protocol::identity::{CANDIDATE_INFIX, Names};
+use publication_protocol::quoting::identifier;
+use serde_json::{Value, json};
+
+/// Creates the candidate and then the object. It leaves neither if it fails, or if the table has this definition already.
+pub(super) async fn create(
+    subject: &Subject<'_>,
+    mut manifest: Value,
+    definition: RebuildDefinition,
+) -> Result<Option<TableRebuild>, Stop> {
+    let Subject { args, kube, table, .. } = subject;
+    let session = &args.connection.session_for("the candidate is created")?;
+    let today = Timestamp::now().strftime("%Y%m%d");
+    let name = format!("{}{CANDIDATE_INFIX}{today}_{:016x}", table.target, rand::random::<u64>());
+    Names::of_either("cluster", &table.database, &table.target, &name)
+        .map_err(|why| Stop::Refused(why.to_string()))?;
+    manifest["spec"]["candidate"] = json!(name);
+    if args.rebalance {
+        manifest["spec"]["rebalance"] = json!(kube.unless_interrupted(distributed(subject, session)).await?);
+    }
+    let (target, definition) = kube
+        .unless_interrupted(async {
+            kube.post::<TableRebuild>(&manifest, DRY_RUN).await?;
+            design(subject, session, definition).await
+        })
+        .await?;
+    let candidate = Candidate::new(session, &target, &Route::Local, &name);
+    let made = async {
+        // A signal does not interrupt the CREATE, which could otherwise reach the servers after the DROP.
+        candidate.create_as(&definition).await?;
+        let new = kube.unless_interrupted(subject.read(session, &name)).await?;
+        if args.keeps_values() && target.difference(&new)?.is_empty() {
+            return Ok(None);
+        }
+        show_changes(subject, &compare(subject, &target, &new)?);
+        if new.has_ttl_from_a_dictionary() {
+            note("warning: the TTL reads a dictionary, so the rebuildUser needs the grant dictGet on it.");
+        }
+        manifest["metadata"]["annotations"][UUIDS_ANNOTATION] = json!(Vec::from_iter(new.uuids()).join(","));
+        // Even if its answer is lost, a suspended rebuild does not use the candidate.
+        post(subject, &manifest).await.map(Some)
+    }
+    .await;
+    if !matches!(made, Ok(Some(_))) {
+        discard(&candidate).await;
+    }
+    made
+}
+
+pub(super) async fn post(subject: &Subject<'_>, manifest: &Value) -> Result<TableRebuild, Stop> {
+    let posted = subject.kube.post(manifest, "").await.map_err(Stop::from);
+    if let Err(Stop::Unknown(_)) = posted {
+        note(&format!("If the TableRebuild was created, remove it with `{} --cancel`.", subject.command()));
+    }
+    posted
+}
+
+pub(super) fn show_changes(subject: &Subject<'_>, changes: &[String]) {
+    let values = subject.args.set.iter().map(|(column, value)| format!("copied rows get {column} = {value}"));
+    let lines = Vec::from_iter(changes.iter().cloned().chain(values));
+    if !lines.is_empty() {
+        note(&format!(
+            "Rebuilding {} changes its definition:\n  {}",
+            subject.table.name(),
+            lines.join("\n  ")
+        ));
+    }
+}
+
+/// Reads the target, and gives it with the definition of its candidate.
+async fn design(
+    subject: &Subject<'_>,
+    session: &Session,
+    definition: RebuildDefinition,
+) -> Result<(Target, String), Stop> {
+    let (args, shown) = (subject.args, subject.table.name());
+    let target = subject.read(session, &subject.table.target).await?;
+    if target.is_missing() {
+        return Err(Stop::Refused(format!(
+            "{shown} does not exist, or your user has no grant on it. If it is a materialized view, name its TO table instead"
+        )));
+    }
+    if !target.lacking().is_empty() {
+        let lacking = target.lacking().join(", ");
+        return Err(Stop::Refused(format!(
+            "{shown} is not on {lacking}, and a rebuild needs it on every replica"
+        )));
+    }
+    // An earlier run may have dropped them.
+    if !args.if_changed {
+        check_dropped(subject, &target)?;
+    }
+    let sql = if args.undo {
+        target.redesigned_like(session, replaced_table(subject)?).await?
+    } else {
+        target.redesigned(session, &redesign(definition), &args.drop_column).await?
+    };
+    Ok((target, sql))
+}
+
+fn check_dropped(subject: &Subject<'_>, target: &Target) -> Result<(), Stop> {
+    subject.args.drop_column.iter().find(|name| !target.has_column(name)).map_or(Ok(()), |name| {
+        Err(Stop::Refused(format!("--drop-column: {} has no column {}", target.shown(), identifier(name))))
+    })
+}
+
+/// Y-14: Finds the Distributed table that the command names, or else the only one over the target.
+async fn distributed(subject: &Subject<'_>, session: &Session) -> Result<Rebalance, Stop> {
+    let Subject { args, table, .. } = subject;
+    let over = distributed_over(session, &table.database, &table.target).await?.into_iter();
+    let all = Vec::from_iter(over.map(|(database, target)| Table { database, target, ..table.clone() }));
+    let wanted = Wanted { name: &args.target, database: args.database.as_deref(), cluster: None };
+    let named = Vec::from_iter(all.iter().filter(|it| wanted.matches(it)).cloned());
+    match (named.as_slice(), all.as_slice()) {
+        ([only], _) | (_, [only]) => Ok(Rebalance {
+            distributed: only.target.clone(),
+            database: (only.database != table.database).then(|| only.database.clone()),
+        }),
+        (_, []) => Err(Stop::Refused(format!(
+            "--rebalance: no Distributed table is over {}. Create one with the sharding key that the rows are to follow",
+            table.name()
+        ))),
+        _ => Err(Stop::Refused(format!(
+            "--rebalance: several Distributed tables are over {}. Name one of them instead: {}",
+            table.name(),
+            Vec::from_iter(all.iter().map(Table::name)).join(", ")
+        ))),
+    }
+}
+
+/// Y-10: the table that the live one has replaced in a rebuild.
+fn replaced_table<'a>(subject: &'a Subject<'_>) -> Result<&'a str, Stop> {
+    let all = published(&subject.publications);
+    let found = all.last().and_then(|(_, last)| {
+        let (_, rebuild) =
+            all.iter().rfind(|(it, its)| it.additions().rebuild.is_some() && uuid(its) == uuid(last))?;
+        last.retained.iter().find(|kept| Some(&kept.operation_id) == rebuild.operation_id.as_ref())
+    });
+    found.map(|kept| kept.table.as_str()).ok_or_else(|| {
+        Stop::Refused(format!(
+            "--undo: no rebuild in namespace {} made the present {} and still retains its old table. Pass the old definition as --definition",
+            subject.kube.namespace(),
+            subject.table.name()
+        ))
+    })
+}
+
+/// How the candidate differs, unless it cannot be what was meant.
+fn compare(subject: &Subject<'_>, old: &Target, new: &Target) -> Result<Vec<String>, Stop> {
+    let (args, mut difference) = (subject.args, old.difference(new)?);
+    check_dropped(subject, old)?;
+    let lost = old.columns_lost_in(new);
+    // An EPHEMERAL column may pass its values on, which the operator judges.
+    if let Some(column) =
+        lost.iter().find(|lost| !new.has_column(lost) && !args.drop_column.iter().any(|it| it == *lost))
+    {
+        return Err(Stop::Refused(format!(
+            "the new definition does not store the column {column:?}. If its values may be lost, name it with --drop-column. To rename it, also add --set NEW_NAME={column}"
+        )));
+    }
+    if let Some(column) = args.drop_column.iter().find(|it| !lost.contains(&it.as_str())) {
+        return Err(Stop::Refused(format!(
+            "--drop-column: the new definition still has the column {column:?}"
+        )));
+    }
+    if let Some((option, column)) = args.checks.columns().find(|(_, column)| !new.has_column(column)) {
+        return Err(Stop::Refused(format!("{option}: the new definition has no column {column:?}")));
+    }
+    let mut back = new.columns_lost_in(old);
+    back.retain(|column| args.set.iter().all(|(set, _)| set != column));
+    if args.undo && !back.is_empty() {
+        difference.push(format!(
+            "These columns come back with defaults only, not their old values: {}",
+            back.join(", ")
+        ));
+    }
+    if args.keeps_values() {
+        difference.extend(old.alter_instead(new)?);
+    }
+    Ok(difference)
+}

@@ -1,0 +1,108 @@
+//! `backfill` and `rebalance` are `rebuild` with one option implied, and without the options that do not go with that one.
+
+use super::subject::Subject;
+use super::{Args, EXIT_CODES, act, has_ended};
+use crate::api::TableRebuildSpec;
+use crate::cli::submit::{self, Stop};
+use crate::cli::usage_error;
+use crate::cluster_access::rebuild::variant;
+use clap::Arg;
+use clap::builder::Resettable;
+use kube::ResourceExt;
+use publication_protocol::unstable::rebuild::Variant;
+use std::process::ExitCode;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::cli) enum Task {
+    Backfill,
+    Rebalance,
+}
+
+/// An option's name, and the test whether it was given.
+type Foreign = (&'static str, fn(&Args) -> bool);
+
+/// Gives the name of the command that starts a rebuild of this kind.
+pub(in crate::cli) fn command_of(spec: &TableRebuildSpec) -> &'static str {
+    match variant(spec) {
+        Variant::Backfill(_) => Task::Backfill.name(),
+        Variant::Rebalance(_) => Task::Rebalance.name(),
+        _ => "rebuild",
+    }
+}
+
+impl Task {
+    fn name(self) -> &'static str {
+        match self {
+            Self::Backfill => "backfill",
+            Self::Rebalance => "rebalance",
+        }
+    }
+
+    pub(in crate::cli) fn exit_codes(self) -> String {
+        EXIT_CODES.replace("rebuild.md", if self == Self::Backfill { "backfill.md" } else { "shards.md" })
+    }
+
+    /// These options of `rebuild` are hidden and refused, because clap cannot remove an option from a command.
+    fn foreign_options(self) -> [Foreign; 5] {
+        [
+            ("backfill", |args| args.backfill),
+            ("rebalance", |args| args.rebalance),
+            ("undo", |args| args.undo),
+            ("if-changed", |args| args.if_changed),
+            match self {
+                Self::Backfill => ("set", |args| !args.set.is_empty()),
+                Self::Rebalance => ("keep-partitions", |args| !args.keep_partitions.is_empty()),
+            },
+        ]
+    }
+
+    /// Adapts an option of `rebuild`. None requires a new definition here, because the command itself is the change.
+    pub(in crate::cli) fn option(self, arg: Arg) -> Arg {
+        let is_foreign = self.foreign_options().iter().any(|(name, _)| arg.get_long() == Some(name));
+        arg.hide(is_foreign).requires(Resettable::Reset)
+    }
+
+    pub(in crate::cli) fn main(self, args: Args) -> ExitCode {
+        match self.foreign_options().iter().find(|(_, is_given)| is_given(&args)) {
+            Some((option, _)) => usage_error(&format!("{} has no option --{option}", self.name())),
+            None => submit::run(self.run(args)),
+        }
+    }
+
+    /// Starts a rebuild of this kind, unless the command line means the one that the table has.
+    async fn run(self, mut args: Args) -> Result<u8, Stop> {
+        let controls = args.suspend || args.resume || args.switch || args.cancel || args.lift;
+        let has_terms = args.has_change() || args.approval.is_some() || args.retain.is_some();
+        self.imply(&mut args, !controls);
+        let checks = args.validated_checks()?;
+        let Subject { kube, table, latest, publications, .. } = Subject::find(&args).await?;
+        let (kind, name, namespace) = (self.name(), table.name(), kube.namespace());
+        match &latest {
+            // A pause must end whatever has caused it.
+            _ if args.lift => {}
+            Some(last) if command_of(&last.spec) == kind => {
+                let follows = !has_ended(last) && !has_terms && checks.is_empty();
+                self.imply(&mut args, !controls && !follows);
+            }
+            Some(last) if controls => {
+                let (other, command) = (last.name_any(), command_of(&last.spec));
+                return Err(Stop::Refused(format!(
+                    "TableRebuild {other} of {name} is not a {kind}. Use the command `{command}` for it"
+                )));
+            }
+            None if controls => {
+                return Err(Stop::Refused(format!("namespace {namespace} has no {kind} of {name}")));
+            }
+            _ => {}
+        }
+        // The command that has started the rebuild may be repeated with its limits, and must then wait for the outcome too.
+        act(&Subject { args: &args, kube, table, latest, publications }, checks, !args.suspend).await
+    }
+
+    fn imply(self, args: &mut Args, starts: bool) {
+        match self {
+            Self::Backfill => args.backfill = starts,
+            Self::Rebalance => args.rebalance = starts,
+        }
+    }
+}
