@@ -97,7 +97,7 @@ fn column_commands(old: &Shape, new: &Shape) -> Option<Vec<String>> {
             None => commands.push(format!("ADD COLUMN {declaration} {place}")),
             Some(before) if before == declaration => {}
             Some(before) if can_modify(old, &name, before, declaration) => {
-                commands.push(format!("MODIFY COLUMN {declaration}"))
+                commands.push(format!("MODIFY COLUMN {declaration}"));
             }
             Some(_) => return None,
         }
