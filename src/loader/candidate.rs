@@ -132,13 +132,10 @@ impl<'a> Candidate<'a> {
     }
 
     /// An empty table with other columns or keys, which replicates between the same servers as the target.
-    pub(crate) async fn create_as(&self, definition: &str) -> Result<()> {
+    pub(crate) async fn create_as(&self, definition: &str, is_of_a_table: bool) -> Result<()> {
         let mut settings = settings_of_a_copy(self.session, self.target).await?;
-        // A definition from a file says `Nested` where the server has made the target an array for each field.
-        let columns = &self.target.columns;
-        if columns.iter().any(|it| it.name.contains('.'))
-            && !columns.iter().any(|it| it.r#type.starts_with("Nested("))
-        {
+        // An author's `Nested` may stand for arrays. In the definition of an existing table it never does.
+        if !is_of_a_table && self.target.definition.shape()?.flattens_nested() {
             settings.retain(|(name, _)| *name != "flatten_nested");
             settings.push(("flatten_nested".into(), "1".into()));
         }
@@ -369,8 +366,7 @@ impl<'a> Candidate<'a> {
 
     fn has_new_ttl(&self, definition: &str) -> bool {
         let Some(new) = Shape::parse(definition) else { return false };
-        let old = self.target.definition.shape().ok();
-        new.ttls().any(|ttl| !old.iter().flat_map(Shape::ttls).any(|own| own == ttl))
+        self.target.definition.shape().map_or(new.ttls().next().is_some(), |old| !old.has_ttls_of(&new))
     }
 
     async fn drop_table(&self, table: &str) -> Result<()> {

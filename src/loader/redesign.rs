@@ -3,7 +3,8 @@
 use super::definition::Definition;
 use super::{Error, Result, Session, Target};
 use publication_protocol::quoting::literal;
-use publication_protocol::unstable::rebuild::{Field, Redesign, Refusal, alter_instead, difference};
+use publication_protocol::sqltext::TableName;
+use publication_protocol::unstable::rebuild::{Field, Redesign, Refusal, Table, alter_instead, difference};
 use publication_protocol::unstable::{Engine, Shape};
 
 fn option(field: Field) -> &'static str {
@@ -61,6 +62,51 @@ impl Target {
         Ok(difference(&self.definition.shape()?, &other.definition.shape()?))
     }
 
+    /// Whether the table has the other's definition on every server, and none of the columns that are to be dropped.
+    pub(crate) async fn is_already(
+        &self,
+        session: &Session,
+        other: &Self,
+        dropped: &[String],
+    ) -> Result<bool> {
+        let [cluster, database, table] = [&self.cluster, &self.database, &self.table].map(|it| literal(it));
+        let sql = format!(
+            "SELECT text AS name FROM clusterAllReplicas({cluster}, view(\
+             SELECT create_table_query AS text FROM system.tables WHERE database = {database} AND name = {table}))"
+        );
+        let (each, new) = (session.names(&sql).await?, other.definition.shape()?);
+        let is_equal =
+            |create: &String| Shape::parse(create).is_some_and(|old| difference(&old, &new).is_empty());
+        Ok(each.len() == self.replicas.len() && each.iter().all(is_equal) && !new.has_any(dropped))
+    }
+
+    /// Says what to name instead, if the target is a materialized view.
+    pub(crate) async fn name_instead(&self, session: &Session) -> Result<Option<String>> {
+        let family = self.family(session).await?;
+        Ok(family.iter().find(|it| it.name.table == self.table).and_then(|it| it.name_instead(&self.cluster)))
+    }
+
+    pub(crate) async fn check_audits(&self, session: &Session) -> Result<()> {
+        let family = self.family(session).await?;
+        let failed = family.iter().find_map(|it| it.failed_audit(&self.table, &self.cluster));
+        failed.map_or(Ok(()), |why| Err(Error::Refused(why)))
+    }
+
+    /// Reads the tables whose names begin with the target's.
+    async fn family(&self, session: &Session) -> Result<Vec<Table>> {
+        let condition =
+            format!("database = {} AND startsWith(name, {})", literal(&self.database), literal(&self.table));
+        let table = |it: Listed| Table {
+            name: TableName { database: it.database, table: it.name },
+            engine: it.engine,
+            engine_full: it.engine_full,
+            create_query: it.create_table_query,
+            in_replicated_database: self.in_replicated_database,
+            ..Table::default()
+        };
+        Ok(Listed::all(session, &condition).await?.into_iter().map(table).collect())
+    }
+
     pub(crate) fn alter_instead(&self, other: &Self) -> Result<Option<String>> {
         let table = self.sibling(&self.table) + &self.on_cluster();
         Ok(alter_instead(&table, &self.definition.shape()?, &other.definition.shape()?))
@@ -88,13 +134,15 @@ impl Target {
 struct Listed {
     database: String,
     name: String,
+    engine: String,
     engine_full: String,
+    create_table_query: String,
 }
 
 impl Listed {
     async fn all(session: &Session, condition: &str) -> Result<Vec<Self>> {
         let sql = format!(
-            "SELECT database, name, engine_full FROM system.tables WHERE {condition} ORDER BY database, name"
+            "SELECT database, name, engine, engine_full, create_table_query FROM system.tables WHERE {condition} ORDER BY database, name"
         );
         session.rows(&sql, &[]).await
     }

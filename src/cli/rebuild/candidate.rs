@@ -1,6 +1,7 @@
 //! With a ClickHouse login, the command creates the candidate itself, and names it in the TableRebuild.
 
 use super::cancel::UUIDS_ANNOTATION;
+use super::follow::in_lines;
 use super::subject::Subject;
 use crate::api::{Rebalance, RebuildDefinition, TableRebuild};
 use crate::cli::publish::discard;
@@ -38,9 +39,9 @@ pub(super) async fn create(
     let candidate = Candidate::new(session, &target, &Route::Local, &name);
     let made = async {
         // A signal does not interrupt the CREATE, which could otherwise reach the servers after the DROP.
-        candidate.create_as(&definition).await?;
+        candidate.create_as(&definition, args.undo).await?;
         let new = kube.unless_interrupted(subject.read(session, &name)).await?;
-        if args.keeps_values() && target.difference(&new)?.is_empty() {
+        if args.keeps_values() && target.is_already(session, &new, &args.drop_column).await? {
             return Ok(None);
         }
         show_changes(subject, &compare(subject, &target, &new)?);
@@ -87,9 +88,8 @@ async fn design(
     let (args, shown) = (subject.args, subject.table.name());
     let target = subject.read(session, &subject.table.target).await?;
     if target.is_missing() {
-        return Err(Stop::Refused(format!(
-            "{shown} does not exist, or your user has no grant on it. If it is a materialized view, name its TO table instead"
-        )));
+        let missing = format!("{shown} does not exist, or your user has no grant on it");
+        return Err(Stop::Refused(target.name_instead(session).await?.map_or(missing, |it| in_lines(&it))));
     }
     if !target.lacking().is_empty() {
         let lacking = target.lacking().join(", ");
@@ -97,8 +97,10 @@ async fn design(
             "{shown} is not on {lacking}, and a rebuild needs it on every replica"
         )));
     }
-    // An earlier run may have dropped them.
-    if !args.if_changed {
+    // With --if-changed, an earlier run may have dropped the columns, and may have failed after its switch.
+    if args.if_changed {
+        target.check_audits(session).await?;
+    } else {
         check_dropped(subject, &target)?;
     }
     let sql = if args.undo {

@@ -250,7 +250,7 @@ fn awaits_switch(status: &TableRebuildStatus) -> bool {
     has_reason(status, Word::Waiting)
 }
 
-/// Gives the error with its remedy. The message comes from the condition, which has it at full length.
+/// Gives the error with its remedy. An older operator has no `errorDetails`, and its condition has the longest message.
 pub(super) fn problem(status: &TableRebuildStatus) -> String {
     let message = ready(status).map(|it| it.message.as_str()).unwrap_or_default();
     let Some(error) = &status.error else { return message.to_owned() };
@@ -258,7 +258,20 @@ pub(super) fn problem(status: &TableRebuildStatus) -> String {
     let options = options_for(error);
     // The server's error may have the same name.
     let code = format!(" ({})", error.code);
-    format!("{}{code}{remedy}{options}", message.trim_end_matches(&code))
+    let whole = in_lines(status.error_details.as_deref().unwrap_or(message).trim_end_matches(&code));
+    let (first, items) = whole.split_at(whole.find('\n').unwrap_or(whole.len()));
+    format!("{first}{code}{items}{remedy}{options}")
+}
+
+/// A status has a list such as "(1) … (2) …" on one line. This gives each item its own.
+pub(super) fn in_lines(message: &str) -> String {
+    let (mut lines, mut rest) = (Vec::new(), message);
+    while let Some(at) = rest.find(&format!(" ({}) ", lines.len() + 1)) {
+        lines.push(&rest[..at]);
+        rest = &rest[at + 1..];
+    }
+    lines.push(rest);
+    if lines.len() > 2 { lines.join("\n  ") } else { message.to_owned() }
 }
 
 /// The operator's remedies name fields of the spec. This names the options for the fields that can answer the error's rule.
@@ -285,6 +298,10 @@ fn step(object: &TableRebuild, status: &TableRebuildStatus) -> String {
                 "{phase}: waiting for approval: publication-operator approve {name} -n {}",
                 object.namespace().unwrap_or_default()
             )
+        }
+        // With an outcome, the report that follows has the whole message.
+        (Some(error), _) if status.outcome.is_none() => {
+            format!("{phase}: {}", status.error_details.as_ref().unwrap_or(&error.message))
         }
         (Some(error), _) => format!("{phase}: {}", error.message),
         (None, _) if status.paused_since.is_some() => format!("{phase}: inserts are paused"),

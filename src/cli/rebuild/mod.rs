@@ -33,8 +33,15 @@ use subject::Subject;
 
 pub(super) const EXIT_CODES: &str = "Exit code: 0 Succeeded or done as asked, 1 Failed, refused or not confirmed, 2 not finished yet, 3 could not tell or interrupted, 4 Blocked. See docs/guides/rebuild.md.";
 
-const RISKS: [&str; 6] =
-    ["LostInserts", "RepeatedInserts", "Deduplication", "ChangedColumns", "LostHistory", "MixedReads"];
+const RISKS: [&str; 7] = [
+    "LostInserts",
+    "RepeatedInserts",
+    "Deduplication",
+    "ChangedColumns",
+    "LostHistory",
+    "MixedReads",
+    "OtherBatches",
+];
 
 const CHANGE: &str = "The new definition";
 const PACE: &str = "For a new or a running rebuild";

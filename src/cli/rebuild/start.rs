@@ -4,7 +4,7 @@ use super::cancel::{cancel, only};
 use super::follow::{POLL, current, is_suspended, is_unchanged, problem};
 use super::subject::Subject;
 use super::{candidate, has_ended, spec};
-use crate::api::{Rebalance, RebuildDefinition, TableRebuild, TableRebuildStatus};
+use crate::api::{Check, Rebalance, RebuildDefinition, TableRebuild, TableRebuildSpec, TableRebuildStatus};
 use crate::cli::output::size;
 use crate::cli::submit::{Stop, labelled, note};
 use crate::cli::{confirm, publish};
@@ -20,6 +20,8 @@ use std::time::{Duration, Instant};
 const PATIENCE: (Duration, Duration) = (Duration::from_secs(30), Duration::from_secs(120));
 /// A digest of the definition that the command was given. A spec that names a candidate does not show it.
 const DEFINITION_ANNOTATION: &str = "clickhouse.dpone.dev/definition";
+/// The command was given `--yes`, so it asks nobody before it resumes the rebuild.
+const CONFIRMED_ANNOTATION: &str = "clickhouse.dpone.dev/confirmed";
 
 /// Returns the rebuild to follow, or None if the table has this definition already.
 pub(super) async fn start(subject: &Subject<'_>, checks: Vec<Value>) -> Result<Option<TableRebuild>, Stop> {
@@ -30,22 +32,16 @@ pub(super) async fn start(subject: &Subject<'_>, checks: Vec<Value>) -> Result<O
         engine: args.engine.clone(),
         sql: args.definition.as_deref().map(|file| publish::read("--definition", file)).transpose()?,
     };
-    match &subject.latest {
-        Some(running) if !has_ended(running) => return join(subject, running, &definition).await,
-        // The table has its new definition, but a retry must not turn the failed audit into a success.
-        Some(last) if args.if_changed && last.status.as_ref().is_some_and(|it| it.late_rows.is_some()) => {
-            note(&format!(
-                "The last rebuild has failed its audit. Repair the table, and then delete TableRebuild {}.",
-                last.name_any()
-            ));
-            return Ok(Some(last.clone()));
-        }
-        _ => {}
+    if let Some(running) = subject.latest.as_ref().filter(|it| !has_ended(it)) {
+        return join(subject, running, &definition, checks).await.map(Some);
     }
     let name = labelled(&table.target, &format!("rebuild-{:08x}", rand::random::<u32>()));
     let mut manifest = json!(TableRebuild::new(&name, spec::new(subject)));
     if !args.undo {
         manifest["metadata"]["annotations"] = json!({DEFINITION_ANNOTATION: digest(&definition)});
+    }
+    if args.yes {
+        manifest["metadata"]["annotations"][CONFIRMED_ANNOTATION] = json!("true");
     }
     // The checks of a file stay as they are written, so that the API server refuses a misspelt field.
     if !checks.is_empty() {
@@ -66,12 +62,13 @@ fn digest(definition: &RebuildDefinition) -> String {
     Canonical::new("rebuild-definition").text(&json!(definition).to_string()).digest().to_string()
 }
 
-/// With `--if-changed`, a running rebuild stands for the new one if it makes the same change.
+/// With `--if-changed`, a running rebuild stands for the new one if it makes the same change on the same terms.
 async fn join(
     subject: &Subject<'_>,
     running: &TableRebuild,
     definition: &RebuildDefinition,
-) -> Result<Option<TableRebuild>, Stop> {
+    checks: Vec<Value>,
+) -> Result<TableRebuild, Stop> {
     let (spec, name) = (&running.spec, running.name_any());
     let is_of_this_command = running.annotations().get(DEFINITION_ANNOTATION) == Some(&digest(definition));
     let is_equal = (is_of_this_command || spec.definition.as_ref() == Some(definition))
@@ -85,12 +82,43 @@ async fn join(
             subject.command()
         )));
     }
-    note(&format!("TableRebuild {name} is making this change already."));
-    // A command that was killed at its question has left the object as it was created.
-    if is_of_this_command && running.metadata.generation == Some(1) {
-        return ask_and_resume(subject, running).await;
+    let (already, command) =
+        (format!("TableRebuild {name} is making this change already"), subject.command());
+    if let Some(field) = other_term(spec, &spec::new(subject), checks) {
+        return Err(Stop::Refused(format!(
+            "{already}, but differs in spec.{field}. Follow it with `{command}`, or add --cancel to that"
+        )));
     }
-    Ok(Some(running.clone()))
+    // An equal command with --yes has not got past its preview, perhaps because its pod was killed. Nobody has changed its object.
+    let is_retry = is_of_this_command
+        && subject.args.yes
+        && running.annotations().contains_key(CONFIRMED_ANNOTATION)
+        && running.metadata.generation == Some(1);
+    if spec.suspend && !is_retry {
+        return Err(Stop::Refused(format!(
+            "{already}, but is suspended or not confirmed yet. Continue it with `{command} --resume`, or remove it with --cancel"
+        )));
+    }
+    note(&format!("{already}."));
+    if spec.suspend { subject.patch(running, &json!({"suspend": false})).await } else { Ok(running.clone()) }
+}
+
+/// Names a field in which the running rebuild protects the data differently than this command would.
+fn other_term(
+    running: &TableRebuildSpec,
+    own: &TableRebuildSpec,
+    checks: Vec<Value>,
+) -> Option<&'static str> {
+    let checks = serde_json::from_value::<Vec<Check>>(Value::Array(checks));
+    let mut risks = running.accept.iter().chain(&own.accept);
+    let terms = [
+        ("accept", risks.all(|it| running.accept.contains(it) && own.accept.contains(it))),
+        ("checks", checks.is_ok_and(|it| it == running.checks)),
+        ("approval", running.approval == own.approval),
+        ("retain", running.retain == own.retain),
+        ("cutover", own.cutover.is_none() || running.cutover == own.cutover),
+    ];
+    terms.into_iter().find(|(_, is_equal)| !is_equal).map(|(field, _)| field)
 }
 
 /// Whatever keeps the rebuild from running removes the object and the candidate.

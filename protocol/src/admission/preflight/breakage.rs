@@ -1,8 +1,9 @@
 //! N-5, P-4: whether a dependent of the target works as before with the candidate in its place.
 
-use super::columns::{Column, Readable, columns_of, gains_aggregate, holds};
+use super::columns::{Column, Readable, columns_of, gains_aggregate, holds, uuids_as_text};
 use super::usage::{Selection, Usage, names_in};
 use super::{Definition, MemberFacts};
+use crate::observation::rebuild::Both;
 use crate::sql::parse::tokenize;
 use crate::types::identity::Names;
 
@@ -11,11 +12,12 @@ pub(super) struct Swap<'a> {
     tables: [&'a Definition; 2],
     old: Vec<Column>,
     new: Vec<Column>,
+    is_rebuild: bool,
 }
 
 impl<'a> Swap<'a> {
     /// None if there are no two tables to compare.
-    pub(super) fn of(names: &Names, facts: &'a MemberFacts) -> Option<Self> {
+    pub(super) fn of(names: &Names, facts: &'a MemberFacts, is_rebuild: bool) -> Option<Self> {
         let find = |table: &String| {
             let mut tables = facts.definitions.iter().filter(|its| its.engine.ends_with("MergeTree"));
             tables.find(|its| its.name.database == names.database && its.name.table == *table)
@@ -25,6 +27,7 @@ impl<'a> Swap<'a> {
             tables: [old, new],
             old: columns_of(&old.create_query)?,
             new: columns_of(&new.create_query)?,
+            is_rebuild,
         })
     }
 
@@ -32,6 +35,7 @@ impl<'a> Swap<'a> {
     /// if the value does not fit.
     pub(super) fn against_reader(&self, usage: &Usage<'_>) -> Option<String> {
         let Selection { named, starred, whole_rows } = usage.selection();
+        let accepted = self.left_to_the_rebuild(usage.of);
         let lost = self.lost(|old, new| {
             let needs = match old.readable {
                 Readable::Never => return false,
@@ -42,7 +46,10 @@ impl<'a> Swap<'a> {
                 }
                 _ => return false,
             };
-            new.is_none_or(|new| new.readable < needs || !fits(old, new, |kept| holds(kept, new), usage))
+            let is_accepted = accepted.contains(&old.name);
+            new.is_none_or(|new| {
+                new.readable < needs || !fits(old, new, |kept| is_accepted || holds(kept, new), usage)
+            })
         });
         let visible = |columns: &'_ [Column]| -> Vec<String> {
             columns
@@ -82,6 +89,15 @@ impl<'a> Swap<'a> {
         let works =
             |old, new: &Column| new.readable != Readable::Never && (holds(old, new) || holds(new, old));
         self.lost(|old, new| named.contains(&old.name) && !new.is_some_and(|new| works(old, new)))
+    }
+
+    /// Y-9: this reader cannot change these columns first. The rebuild's survey asks for `ChangedColumns` instead.
+    fn left_to_the_rebuild(&self, reader: &Definition) -> Vec<String> {
+        if !self.is_rebuild || reader.engine != "Distributed" {
+            return Vec::new();
+        }
+        let [old, new] = self.tables.map(|it| it.create_query.as_str());
+        uuids_as_text(&reader.create_query, Both { old, new })
     }
 
     /// `breaks` gets each column of the target, and the candidate's of that name.

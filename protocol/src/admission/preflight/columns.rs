@@ -1,5 +1,6 @@
 //! The columns of a table or a view, as its CREATE statement shows them.
 
+use crate::observation::rebuild::Both;
 use crate::sql::data_type::Type;
 use crate::sql::parse::{Token, fingerprint, parenthesised, render, split_list, table_elements};
 
@@ -38,6 +39,20 @@ pub(super) fn holds(wide: &Column, narrow: &Column) -> bool {
 pub(super) fn gains_aggregate(old: &Column, new: &Column) -> bool {
     let (old, new) = (&old.values, &new.values);
     old.aggregate.is_none() && new.aggregate.is_some() && old.text == new.text && old.nullable == new.nullable
+}
+
+/// Y-9: the columns that change from text to UUID, and that a Distributed table has as String. It takes the three CREATE statements.
+pub(crate) fn uuids_as_text(distributed: &str, tables: Both<&str>) -> Vec<String> {
+    let of_types = |create: &str, types: &[&str]| -> Vec<String> {
+        let is_listed =
+            |it: &Column| types.iter().map(|text| Type::parse(text)).any(|listed| listed.holds(&it.values));
+        columns_of(create).into_iter().flatten().filter(is_listed).map(|it| it.name).collect()
+    };
+    let texts = of_types(tables.old, &["String", "FixedString(32)", "FixedString(36)"]);
+    let uuids = of_types(tables.new, &["UUID"]);
+    let mut declared = of_types(distributed, &["String"]);
+    declared.retain(|name| texts.contains(name) && uuids.contains(name));
+    declared
 }
 
 /// Whether a column's name is quoted depends on the user's profile, but one that is a keyword always is.

@@ -67,10 +67,11 @@ pub(super) fn findings(
     names: &Names,
     accepted: &BTreeSet<DependentKind>,
     members: &[(String, &MemberFacts)],
+    is_rebuild: bool,
 ) -> Vec<Finding> {
     let mut found: BTreeMap<Use, Vec<&str>> = BTreeMap::new();
     for (member, facts) in members {
-        for one in uses(names, facts) {
+        for one in uses(names, facts, is_rebuild) {
             found.entry(one).or_default().push(member);
         }
     }
@@ -130,8 +131,8 @@ pub(super) fn can_use_tables(engine: &str) -> bool {
     engine != POLICY && kind_of(engine).is_some()
 }
 
-fn uses(names: &Names, facts: &MemberFacts) -> BTreeSet<Use> {
-    let swap = Swap::of(names, facts);
+fn uses(names: &Names, facts: &MemberFacts, is_rebuild: bool) -> BTreeSet<Use> {
+    let swap = Swap::of(names, facts, is_rebuild);
     let mut uses = BTreeSet::new();
     for definition in &facts.definitions {
         let Some((kind, what)) = kind_of(&definition.engine) else { continue };

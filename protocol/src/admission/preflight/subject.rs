@@ -34,6 +34,8 @@ pub struct Subject {
     partial: bool,
     /// the old table is kept.
     retains: bool,
+    /// Y-9: the publication is the switch of a rebuild.
+    is_rebuild: bool,
     /// The target on each member; none = it is not one table on every member.
     target: Option<Vec<GenerationIdentity>>,
     /// The same of the candidate.
@@ -71,6 +73,7 @@ impl Subject {
             on_cluster: admitted.database.is_none(),
             partial: admitted.partial.is_some(),
             retains: admitted.retention.seconds.is_some(),
+            is_rebuild: false,
             target: tables().map(|tables| tables.predecessor.clone()).collect(),
             candidate: Some(tables().map(|tables| tables.desired.clone()).collect()),
             empty_shards: admitted.empty_shards.clone(),
@@ -102,6 +105,7 @@ impl Subject {
             on_cluster: !is_replicated(answer),
             partial: names.is_partial(),
             retains: false,
+            is_rebuild: false,
             target,
             candidate,
             empty_shards,
@@ -113,6 +117,7 @@ impl Subject {
     pub fn under(mut self, rows: RowExpectation, terms: &Terms) -> Self {
         self.partial = terms.partitions.apply();
         self.retains = !self.partial && terms.retention.seconds.is_some();
+        self.is_rebuild = terms.rebuild.is_some();
         if allows_empty_shards(rows, terms) || self.partial {
             self.empty_shards.clear();
         }
@@ -156,7 +161,7 @@ impl Subject {
         };
         let (members, holders) = (facts_of(&cluster), facts_of(&self.inventory));
         findings.extend(hidden::findings(&members));
-        findings.extend(dependents::findings(names, &accepted.dependents, &members));
+        findings.extend(dependents::findings(names, &accepted.dependents, &members, self.is_rebuild));
         let dropped = if self.partial { &names.candidate } else { &names.target };
         let dropping = Names { target: dropped.clone(), ..names.clone() };
         for (member, facts) in &members {

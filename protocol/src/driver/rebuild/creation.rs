@@ -41,6 +41,7 @@ pub(super) async fn prepare(
     let reader = Reader { port, method: &Method::default(), server };
     let wrong = |why: String| invalid(&redesign.fields(Into::into), &why);
 
+    check_request(request, &snapshot, target)?;
     let old = shape_of(&target.create_query)?;
     let draft = redesign.draft(&old, &request.dropped_columns).map_err(Refusal::finding)?;
     let printed =
@@ -78,6 +79,26 @@ pub(super) async fn prepare(
         is_replicated: new.is_replicated,
         target_designs: targets.iter().map(|(_, it)| it.design()).collect(),
     })
+}
+
+/// Refuses what no definition can make right.
+fn check_request(request: &Request, snapshot: &TableSnapshot, target: &Table) -> Result<(), Finding> {
+    let names = &request.names;
+    if let Some(advice) = target.name_instead(&names.cluster) {
+        return Err(Rule::Y16.blocks(ErrorCode::TargetInvalid, format!("target: {advice}")));
+    }
+    if !request.expressions.is_empty() {
+        let why = "a repeated object would convert the values a second time; give spec.candidate, or run --set with your own ClickHouse login";
+        return Err(invalid("columns", why));
+    }
+    let mut tables = snapshot.servers.iter().flat_map(|it| &it.tables);
+    match tables.find_map(|it| it.failed_audit(&names.target, &names.cluster)) {
+        // A backfill or a rebalance never ends as unchanged, and may be the repair.
+        Some(why) if request.variant == Variant::Plain => {
+            Err(Rule::Y8.blocks(ErrorCode::IdentityDrift, format!("target: {why}")))
+        }
+        _ => Ok(()),
+    }
 }
 
 async fn definitions(port: &impl RebuildPort, names: &Names) -> Result<TableSnapshot, Finding> {
@@ -136,9 +157,9 @@ fn new_table(name: &TableName, creation: &Creation, target: &Table) -> Result<Ne
         uuid: (!target.in_replicated_database).then(|| creation.uuid.clone()),
         definition: new.sql_beside(&engine, target.in_replicated_database),
         target: target.name.clone(),
-        flattens_nested: !old.elements.iter().any(|it| it.contains("` Nested(")),
+        flattens_nested: old.flattens_nested(),
         has_new_elements: own_elements(&new, &old).next().is_some(),
-        has_new_ttl: new.ttls().any(|ttl| old.ttls().all(|own| own != ttl)),
+        has_new_ttl: !old.has_ttls_of(&new),
     })
 }
 
@@ -166,14 +187,8 @@ fn has_work<P>(run: &Run<'_, P>, pairs: &[Pair<'_>]) -> Step<bool> {
             );
             return Err(Stop::Fail(Rule::Y16.blocks(ErrorCode::CandidateInvalid, message)));
         }
-        differs |= !difference(&shape_of(&tables.old.create_query)?, &shape_of(&tables.new.create_query)?)
-            .is_empty();
-    }
-    if !differs && !run.request.expressions.is_empty() {
-        let why = format!(
-            "the target has this definition already, so its values might be converted a second time; remove columns, or {OWN_CANDIDATE}"
-        );
-        return Err(Stop::Fail(invalid("columns", &why)));
+        let (old, new) = (shape_of(&tables.old.create_query)?, shape_of(&tables.new.create_query)?);
+        differs |= !difference(&old, &new).is_empty() || old.has_any(&run.request.dropped_columns);
     }
     Ok(differs || run.request.variant != Variant::Plain)
 }

@@ -27,6 +27,14 @@ pub fn difference(old: &Shape, new: &Shape) -> Vec<String> {
     lines
 }
 
+impl Shape {
+    /// Whether the table has one of these columns, or its fields. A rebuild that is to drop it cannot end as unchanged.
+    pub fn has_any(&self, dropped: &[String]) -> bool {
+        self.columns()
+            .any(|(own, _)| dropped.iter().any(|it| own == *it || own.starts_with(&format!("{it}."))))
+    }
+}
+
 /// The columns, indexes, projections and constraints that the other table does not have in the same form.
 pub(crate) fn own_elements<'a>(this: &'a Shape, other: &'a Shape) -> impl Iterator<Item = &'a String> {
     this.elements.iter().filter(|it| !other.elements.contains(it))

@@ -5,10 +5,13 @@
 
 pub(crate) mod difference;
 pub(crate) mod limits;
+mod target;
 pub(crate) mod ttl;
 
+use crate::observation::rebuild::Table;
 use crate::sql::engine::Engine;
 use crate::sql::lexer::{bracketed, from_first_bracket, has_name, inside, outer_parts};
+use crate::sql::quoting::identifier;
 use crate::sql::shape::{Shape, column_clauses, column_name};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -67,6 +70,12 @@ pub(crate) fn shape_of(create: &str) -> Result<Shape, Finding> {
     })
 }
 
+/// Names a table for a statement that the user is to run. A Replicated database needs no `ON CLUSTER`.
+pub(crate) fn on_every_server(table: &Table, cluster: &str) -> String {
+    let name = format!("{}.{}", identifier(&table.name.database), identifier(&table.name.table));
+    if table.in_replicated_database { name } else { format!("{name} ON CLUSTER {}", identifier(cluster)) }
+}
+
 /// A server's syntax error would not say that the cause is a further statement, such as the Down section of a migration.
 fn after_the_name(create: &str) -> Result<&str, Refusal> {
     let rest = from_first_bracket(create).ok_or(Field::Sql.refused(ONE_CREATE))?;
@@ -74,6 +83,19 @@ fn after_the_name(create: &str) -> Result<&str, Refusal> {
     let Some(second) = after.find(|part| &rest[part.clone()] != ";") else { return Ok(rest) };
     let line = create[..create.len() - rest.len() + second.end].lines().count();
     Err(Field::Sql.refused(format!("another statement begins in line {line}; give only one CREATE TABLE")))
+}
+
+/// The command and the operator choose the settings of the CREATE by these answers of the target.
+impl Shape {
+    /// Whether `Nested` in a new definition stands for an array for each field, as it does by default.
+    pub fn flattens_nested(&self) -> bool {
+        !self.columns().any(|(_, it)| column_clauses(it)[0].contains("` Nested("))
+    }
+
+    /// Whether this table has every TTL of the new one. Only then may the CREATE allow a suspicious TTL.
+    pub fn has_ttls_of(&self, new: &Self) -> bool {
+        new.ttls().all(|ttl| self.ttls().any(|own| own == ttl))
+    }
 }
 
 impl Redesign {

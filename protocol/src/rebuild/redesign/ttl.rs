@@ -3,7 +3,6 @@
 use crate::rebuild::expression::reads;
 use crate::rebuild::side::{Column, Expiry, Side};
 use crate::sql::lexer::{Token, tokenize};
-use std::collections::BTreeMap;
 
 const DAY: u64 = 86_400;
 /// The shortest and the longest length of each interval, in seconds.
@@ -18,20 +17,30 @@ const INTERVALS: [(&str, u64, u64); 8] = [
     ("toIntervalYear", 365 * DAY, 366 * DAY),
 ];
 
-/// It is true unless the definitions show the opposite. `expressions` is `spec.columns`.
-pub(crate) fn expires_sooner(old: &Side, new: &Side, expressions: &BTreeMap<String, String>) -> bool {
-    let is_kept = |column: &&Column| {
-        !expressions.contains_key(&column.name)
-            && (column.is_stored() || old.column(&column.name) == Some(column))
-    };
+/// It is true unless the definitions show the opposite.
+pub(crate) fn expires_sooner(old: &Side, new: &Side) -> bool {
+    // With another type, time zone or default, the same expression can give an earlier time.
+    let is_kept = |column: &Column| old.column(&column.name) == Some(column);
     let is_covered = |rule: &Expiry| {
         let covers = |own: &Expiry| {
             (own.condition == "1" || own.condition == rule.condition) && is_no_sooner(&own.at, &rule.at)
         };
         old.expiry.iter().any(covers)
-            && [&rule.at, &rule.condition].iter().all(|it| reads(it, &new.columns).iter().all(is_kept))
+            && [&rule.at, &rule.condition].iter().all(|it| inputs(it, new).into_iter().all(is_kept))
     };
     !new.expiry.iter().all(is_covered)
+}
+
+/// The columns that an expression reads, also through the defaults and aliases of others.
+fn inputs<'a>(expression: &str, side: &'a Side) -> Vec<&'a Column> {
+    let (mut found, mut open) = (Vec::new(), reads(expression, &side.columns));
+    while let Some(column) = open.pop() {
+        if !found.contains(&column) {
+            found.push(column);
+            open.extend(reads(&column.default, &side.columns));
+        }
+    }
+    found
 }
 
 fn is_no_sooner(old: &str, new: &str) -> bool {

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 const SAMPLE: &str = include_str!("../../../../../config/samples/rebuild-job.yaml");
 
-async fn without_login(s: &Stage, args: &[&str], code: i32, words: &str) -> Result<String> {
+pub async fn without_login(s: &Stage, args: &[&str], code: i32, words: &str) -> Result<String> {
     let output = run(s.env.control_plane.kubeconfig(), &[args, &["-n", SPACE]].concat(), "").await?;
     let said = text(&output);
     expect(&said, &(output.status.code(), said.contains(words)), &(Some(code), true))?;
@@ -17,7 +17,7 @@ async fn without_login(s: &Stage, args: &[&str], code: i32, words: &str) -> Resu
 }
 
 /// `events` is what plain SQL makes of this CREATE, apart from its Keeper path.
-async fn is_like(s: &Stage, create: &str) -> Result<()> {
+pub async fn is_like(s: &Stage, create: &str) -> Result<()> {
     s.on_first(&create.replace("shop.events", "{db}.plain")).await?;
     let of = |table: &str| {
         format!(

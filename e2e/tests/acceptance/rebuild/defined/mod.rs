@@ -1,7 +1,9 @@
 //! Y-16: the operator creates the candidate from `spec.definition`.
 
+mod advice;
 mod command;
 mod refusals;
+mod repeated;
 
 use super::bed::{LONG, USER};
 use super::trial::has_outcome;
@@ -26,6 +28,23 @@ pub const CASES: &[Case] = &[
     case("rebuild_defined_with_a_new_ttl", ONE_SERVER, |s| Box::pin(refusals::new_ttl(s))),
     case("rebuild_defined_by_the_sample_job", ONE_SERVER, |s| Box::pin(command::job(s))),
     case("rebuild_defined_where_an_alter_would_do", ONE_SERVER, |s| Box::pin(command::alter_instead(s))),
+    case("rebuild_defined_with_columns", ONE_SERVER, |s| Box::pin(refusals::columns(s))),
+    case("rebuild_defined_with_a_dropped_column_that_stays", ONE_SERVER, |s| {
+        Box::pin(refusals::undropped(s))
+    }),
+    case("rebuild_defined_with_another_column_for_its_ttl", ONE_SERVER, |s| {
+        Box::pin(refusals::column_of_a_ttl(s))
+    }),
+    case("rebuild_defined_again_beside_that_of_another_author", ONE_SERVER, |s| {
+        Box::pin(repeated::beside_another(s))
+    }),
+    case("rebuild_defined_again_after_a_failed_audit", ONE_SERVER, |s| Box::pin(repeated::failed_audit(s))),
+    case("rebuild_defined_again_where_one_shard_differs", TWO_BY_ONE, |s| Box::pin(repeated::one_shard(s))),
+    case("rebuild_defined_again_without_the_login", ONE_SERVER, |s| Box::pin(repeated::nested(s))),
+    case("rebuild_advises_on_a_view_without_to", 2, |s| Box::pin(advice::view_without_to(s))),
+    case("rebuild_advises_on_a_uuid_below_a_distributed_table", TWO_BY_ONE, |s| {
+        Box::pin(advice::uuid_below_distributed(s))
+    }),
 ];
 
 const CANDIDATES: &str =

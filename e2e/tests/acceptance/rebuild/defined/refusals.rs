@@ -80,7 +80,6 @@ pub async fn bad_input(s: &mut Stage) -> Result<()> {
     .await?;
     let fewer = json!({"sql": "(id UInt64, at DateTime) ENGINE = MergeTree ORDER BY id"});
     stops(s, json!({"definition": fewer}), "Failed", &["dropColumns"]).await?;
-    stops(s, json!({"definition": {}, "columns": {"id": "id * 100"}}), "Failed", &["a second time"]).await?;
     expect("the table", &s.on_first(UUID).await?, &before)?;
     s.everywhere_gives("SELECT count() FROM {db}.events", &ROWS.to_string()).await
 }
@@ -119,4 +118,43 @@ pub async fn new_ttl(s: &mut Stage) -> Result<()> {
     s.define("", keeping(250)).await?;
     s.rebuild_is("outcome", "Succeeded").await?;
     s.everywhere_gives("SELECT groupArray(id) FROM {db}.events", "[0,1]").await
+}
+
+// proves: Y-16
+pub async fn columns(s: &mut Stage) -> Result<()> {
+    s.allow_definitions().await?;
+    s.events_alone().await?;
+    let spec = json!({"definition": {"orderBy": "at"}, "columns": {"id": "id * 100"}});
+    stops(s, spec, "Blocked", &["a second time"]).await?;
+    s.everywhere_gives("SELECT max(id) + 1 FROM {db}.events", &ROWS.to_string()).await
+}
+
+// proves: Y-16
+pub async fn undropped(s: &mut Stage) -> Result<()> {
+    s.allow_definitions().await?;
+    s.merge_tree("events", EVENTS, "", "ORDER BY id").await?;
+    let same = sql("", "MergeTree ORDER BY id");
+    stops(s, json!({"definition": same, "dropColumns": ["user_id"]}), "Failed", &["dropColumns"]).await?;
+    let file = s.env.work.write("same.sql", same["sql"].as_str().unwrap())?.display().to_string();
+    let args = ["events", "--definition", &file, "--drop-column", "user_id", "--if-changed"];
+    s.rebuild_command(&args, 1, &["still has the column"]).await
+}
+
+// proves: Y-16
+pub async fn column_of_a_ttl(s: &mut Stage) -> Result<()> {
+    const COLUMNS: &str =
+        "id UInt64, at DateTime('UTC'), born DateTime('UTC'), due Date DEFAULT toDate(born) + 9";
+    const KEYS: &str = "ORDER BY id TTL greatest(toDate(at), due) + INTERVAL 1 DAY";
+    s.allow_definitions().await?;
+    s.merge_tree("events", COLUMNS, "", KEYS).await?;
+    for (old, new) in [
+        ("at DateTime('UTC')", "at DateTime('America/Lima')"),
+        ("at DateTime('UTC')", "at Date"),
+        ("born DateTime('UTC')", "born DateTime('America/Lima')"),
+        ("+ 9", "+ 1"),
+    ] {
+        let sql = format!("({}) ENGINE = MergeTree {KEYS}", COLUMNS.replace(old, new));
+        stops(s, json!({"definition": {"sql": sql}}), "Blocked", &["LostHistory"]).await?;
+    }
+    Ok(())
 }

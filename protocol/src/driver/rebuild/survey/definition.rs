@@ -1,39 +1,84 @@
-//! Y-16: what a survey adds for a candidate that the rebuild has created, and that its author has therefore not seen.
+//! Y-9, Y-16: what a survey tells the author about the new definition, and about its effects that are easy to overlook.
 
+use super::scene::Scene;
+use crate::admission::preflight::columns::uuids_as_text;
+use crate::driver::rebuild::port::RebuildPort;
 use crate::driver::rebuild::request::Request;
 use crate::observation::rebuild::{Both, Table};
 use crate::rebuild::Risk;
 use crate::rebuild::mapping::Mapping;
 use crate::rebuild::redesign::difference::{alter_instead, difference};
-use crate::rebuild::redesign::shape_of;
 use crate::rebuild::redesign::ttl::expires_sooner;
+use crate::rebuild::redesign::{on_every_server, shape_of};
 use crate::record::rebuild::Variant;
+use crate::sql::engine::Engine;
+use crate::sql::lexer::has_name;
 use crate::sql::quoting::identifier;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
-use crate::types::identity::Names;
 use crate::types::rule::Rule;
+use std::collections::BTreeSet;
 
 pub(super) fn changes(request: &Request, tables: Both<&Table>) -> Result<Vec<String>, Finding> {
     let (old, new) = (shape_of(&tables.old.create_query)?, shape_of(&tables.new.create_query)?);
-    let Names { database, target, cluster, .. } = &request.names;
-    let mut table = format!("{}.{}", identifier(database), identifier(target));
-    if !tables.old.in_replicated_database {
-        table += &format!(" ON CLUSTER {}", identifier(cluster));
-    }
+    let table = on_every_server(tables.old, &request.names.cluster);
     let mut lines = difference(&old, &new);
-    if request.variant == Variant::Plain && request.expressions.is_empty() {
+    if request.variant == Variant::Plain {
         lines.extend(alter_instead(&table, &old, &new));
     }
     Ok(lines)
 }
 
 pub(super) fn check_ttl(request: &Request, mapping: &Mapping) -> Result<(), Finding> {
-    if request.accepted.contains(&Risk::LostHistory)
-        || !expires_sooner(&mapping.old, &mapping.new, &request.expressions)
-    {
+    if request.accepted.contains(&Risk::LostHistory) || !expires_sooner(&mapping.old, &mapping.new) {
         return Ok(());
     }
     let message = "definition: its TTL may delete rows that the target keeps; add LostHistory to spec.accept if you mean that";
     Err(Rule::Y16.blocks(ErrorCode::RowCountMismatch, message))
+}
+
+/// Y-9: a Distributed table that has a new UUID column as String must change after the switch. If it changed first, ClickHouse
+/// would refuse its inserts into a FixedString, and store them in a String with another spelling. This gives a warning once accepted.
+pub(super) fn check_distributed(scene: &Scene<'_, impl RebuildPort>) -> Result<Option<String>, Finding> {
+    let (mut columns, mut afterwards) = (BTreeSet::new(), BTreeSet::new());
+    let is_above = |it: &&Table| {
+        it.engine == "Distributed" && scene.inlets.after(&it.name).any(|to| scene.inlets.is_end(to))
+    };
+    for pair in scene.pairs()? {
+        for above in pair.server.tables.iter().filter(is_above) {
+            for column in uuids_as_text(&above.create_query, pair.tables.map(|it| it.create_query.as_str())) {
+                afterwards.insert(after_the_switch(above, &column, &scene.request.names.cluster));
+                columns.insert(column);
+            }
+        }
+    }
+    if columns.is_empty() {
+        return Ok(None);
+    }
+    let afterwards = Vec::from_iter(afterwards).join(" ");
+    if scene.request.accepted.contains(&Risk::ChangedColumns) {
+        return Ok(Some(format!(
+            "after the switch: {afterwards} readers get UUIDs with dashes from the switch on"
+        )));
+    }
+    let conversions = Vec::from_iter(columns.iter().map(|it| format!("--set {it}={it}"))).join(" ");
+    let message = format!(
+        "candidate: a Distributed table has {} as String, and must keep that type until the switch, or its inserts would fail or change. \
+         (1) Check that writers send only UUIDs, because any other text will fail and stop its queue. Readers will get them with dashes, \
+         and functions such as uniq() fail while the types differ. \
+         (2) Rebuild with ChangedColumns in spec.accept, and with the conversion in spec.columns: {conversions} \
+         (3) After the switch: {afterwards}",
+        Vec::from_iter(columns).join(", ")
+    );
+    Err(Rule::Y9.blocks(ErrorCode::DependentsPresent, message))
+}
+
+fn after_the_switch(above: &Table, column: &str, cluster: &str) -> String {
+    if Engine::parse(&above.engine_full).arguments.get(3).is_some_and(|key| has_name(key, column)) {
+        let (database, table) = (&above.name.database, &above.name.table);
+        return format!(
+            "leave {column} a String in {database}.{table}, because its sharding key would select other shards for a UUID;"
+        );
+    }
+    format!("ALTER TABLE {} MODIFY COLUMN {} UUID;", on_every_server(above, cluster), identifier(column))
 }

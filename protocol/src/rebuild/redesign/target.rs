@@ -1,0 +1,112 @@
+//! Y-16: what the command and the operator tell an author about a target, before they create anything.
+
+use super::on_every_server;
+use crate::observation::rebuild::Table;
+use crate::sql::engine::Engine;
+use crate::sql::lexer::{Token, from_first_bracket, lex, outer_parts};
+use crate::sql::marks::Mark;
+use crate::sql::quoting::{identifier, literal};
+use crate::sql::shape::Shape;
+use crate::types::identity::RETIRED_INFIX;
+
+/// With a longer definition, the message would be cut.
+const DEFINITION_BYTES_MAX: usize = 2_200;
+
+impl Table {
+    /// Y-8: objects if this is an old table of the target that has kept its mark. The target has the new definition then, and
+    /// a repeated rebuild would succeed.
+    pub fn failed_audit(&self, target: &str, cluster: &str) -> Option<String> {
+        let is_retired = self.name.table.starts_with(&format!("{target}{RETIRED_INFIX}"));
+        (is_retired && self.has(Mark::Numbering)).then(|| {
+            format!(
+                "an earlier rebuild has not passed its audit, so its old table may have rows or changes that {target} lacks. \
+                 Repeat them on {target}, and then run: ALTER TABLE {} RESET SETTING {};",
+                on_every_server(self, cluster),
+                Mark::Numbering.setting()
+            )
+        })
+    }
+
+    /// Says what to name instead, if this is a materialized view or a Distributed table.
+    pub fn name_instead(&self, cluster: &str) -> Option<String> {
+        let own = &self.name.table;
+        if self.engine == "Distributed" {
+            let engine = Engine::parse(&self.engine_full);
+            let (database, table) = (engine.text(1)?, engine.text(2)?);
+            return Some(format!(
+                "{own} is a Distributed table; name its local table {database}.{table} instead"
+            ));
+        }
+        if self.engine != "MaterializedView" {
+            return None;
+        }
+        let definition = from_first_bracket(&self.create_query)?;
+        let head = lex(self.create_query.strip_suffix(definition)?);
+        // The first six tokens end with the view's own name.
+        Some(match head.get(6..)? {
+            [first, ..] if first.is_word("REFRESH") => {
+                format!("{own} is a refreshable view; fill it with SYSTEM REFRESH VIEW instead")
+            }
+            [
+                _,
+                Token::Word(database) | Token::Quoted(database),
+                Token::Symbol('.'),
+                Token::Word(table) | Token::Quoted(table),
+            ] => {
+                format!("{own} is a materialized view; name its TO table {database}.{table} instead")
+            }
+            _ => self.steps_to_a_table(definition, cluster)?,
+        })
+    }
+
+    /// The old view gets every insert until the last step. A status must not show its query, so the server prints that statement.
+    fn steps_to_a_table(&self, definition: &str, cluster: &str) -> Option<String> {
+        let (database, own) = (&self.name.database, &self.name.table);
+        let quoted =
+            |suffix: &str| format!("{}.{}", identifier(database), identifier(&format!("{own}{suffix}")));
+        let everywhere = |suffix: &str| {
+            let mut sibling = self.clone();
+            sibling.name.table += suffix;
+            on_every_server(&sibling, cluster)
+        };
+        let start_of = |words: &[&str]| {
+            outer_parts(definition)
+                .into_iter()
+                .find(|it| words.contains(&&definition[it.clone()]))
+                .map(|it| it.start)
+        };
+        let (storage, security) =
+            definition[..start_of(&["AS"])?].split_at(start_of(&["DEFINER", "SQL", "AS"])?);
+        let (view, table) = (quoted(""), quoted("_data"));
+        let create_table = match with_own_path(storage.trim_end()) {
+            Some(storage) => format!("CREATE TABLE {} {storage};", everywhere("_data")),
+            None => format!(
+                "Create the MergeTree table {table} on every server, with the view's columns and keys and its own Keeper path."
+            ),
+        };
+        let create_view =
+            format!("CREATE MATERIALIZED VIEW {} TO {table} {security}AS ", everywhere("_feed"));
+        Some(format!(
+            "{own} is a materialized view without TO, and its inner table cannot be replaced. These steps give it a table while inserts continue: \
+             (1) {create_table} \
+             (2) Run the statement that this prints: SELECT {} || as_select FROM system.tables WHERE database = {} AND name = {} FORMAT TSVRaw; \
+             (3) Backfill {database}.{own}_data. \
+             (4) Compare the two, because only the old view has the history that its source has lost. To copy that, run this on one replica \
+             of each shard, with a condition for keys that get no more inserts: \
+             ALTER TABLE {table} DELETE WHERE <old keys> SETTINGS mutations_sync = 2; \
+             INSERT INTO {table} SELECT * FROM {view} WHERE <old keys> SETTINGS insert_deduplicate = 0; \
+             (5) Repeat on the new table any ALTER that the inner table has got, and move the readers. Only then drop the old view",
+            literal(&create_view),
+            literal(database),
+            literal(own)
+        ))
+    }
+}
+
+/// Gives the inner table's definition for another table, unless it cannot be run as a message shows it.
+fn with_own_path(storage: &str) -> Option<String> {
+    let engine =
+        outer_parts(storage).into_iter().find_map(|it| storage[it.start..].strip_prefix("ENGINE = "))?;
+    let sql = Shape::parse(storage)?.sql_beside(&Engine::parse(engine), false);
+    (sql.len() <= DEFINITION_BYTES_MAX && !sql.contains("'[HIDDEN]'")).then_some(sql)
+}
