@@ -1,52 +1,106 @@
-//! Y: a rebuild and its publication, over replicated tables that take inserts. `SEEDS` sets the size, as in `simulation.rs`.
+//! Y: a rebuild, a backfill or a rebalance and its publication, over replicated tables that take inserts. `SEEDS` sets the size, as in `simulation.rs`.
 #![allow(clippy::unwrap_used, clippy::panic)]
 
+mod changes;
+mod clients;
 mod operator;
+mod oracle;
 mod port;
+mod queries;
 mod run;
 mod servers;
 mod table;
+mod task;
+mod workload;
 
 use crate::support::proof::number;
 use publication_protocol::unstable::rebuild::{Mark, Stage};
+use task::Task;
 
 // proves: Y-2, Y-3, Y-4, Y-6, Y-7, Y-8, Y-15
 #[test]
 fn seeded_rebuilds_keep_every_row_and_lift_every_pause() {
-    run::play(number("SEEDS").map_or(30, |seeds| seeds.div_ceil(4)));
+    run::play(Task::Rebuild, number("SEEDS").map_or(30, |seeds| seeds.div_ceil(4)));
+}
+
+/// The other tasks share most of their steps with a plain rebuild.
+fn fewer_seeds() -> u64 {
+    number("SEEDS").map_or(4, |seeds| seeds.div_ceil(20).max(4))
+}
+
+// proves: Y-12, Y-13, Y-15
+#[test]
+fn seeded_backfills_give_each_result_once_and_guard_the_history() {
+    run::play(Task::Backfill, fewer_seeds());
+}
+
+// proves: Y-12, Y-13, Y-15
+#[test]
+fn seeded_backfills_through_a_queue_give_each_result_once() {
+    run::play(Task::ForwardedBackfill, fewer_seeds());
+}
+
+// proves: Y-14, Y-15
+#[test]
+fn seeded_rebalances_put_each_row_on_its_shard() {
+    run::play(Task::Rebalance, fewer_seeds());
+}
+
+// proves: Y-17
+#[test]
+fn seeded_rebuilds_with_held_writers_refuse_no_insert() {
+    run::play(Task::HeldRebuild, fewer_seeds());
+}
+
+// proves: Y-7, Y-12, Y-14
+#[test]
+fn backfills_and_rebalances_survive_a_crash() {
+    for task in [Task::Backfill, Task::ForwardedBackfill, Task::Rebalance] {
+        run::crash_at_each_step(task, if number("SEEDS").is_some() { 50 } else { 3_000 });
+    }
 }
 
 // proves: Y-2, Y-7
 #[test]
 fn a_rebuild_survives_a_crash_at_each_step() {
-    run::crash_at_each_step(if number("SEEDS").is_some() { 1 } else { 100 });
+    run::crash_at_each_step(Task::Rebuild, if number("SEEDS").is_some() { 1 } else { 200 });
 }
 
 // proves: Y-3, Y-8
 #[test]
 fn a_dropped_part_is_noticed_although_a_merge_hides_it() {
-    assert!(run::hide_a_dropped_part(Stage::Copying).contains("switched"));
-    assert!(run::hide_a_dropped_part(Stage::Sealed).contains("failed audit"));
+    assert!(changes::hide_a_dropped_part(Stage::Copying).contains("switched"));
+    assert!(changes::hide_a_dropped_part(Stage::Sealed).contains("failed audit"));
 }
 
 // proves: Y-8
 #[test]
 fn a_comment_during_the_pause_fails_the_audit() {
-    let met = run::alter_the_target(Stage::Paused, |table| table.comment = " COMMENT 'late'");
+    let met = changes::alter_the_target(Stage::Paused, |table| table.comment = " COMMENT 'late'");
     assert!(met.contains("failed audit"));
 }
 
 // proves: Y-15
 #[test]
 fn a_part_that_is_replaced_as_the_pause_begins_is_copied_again() {
-    assert!(run::replace_a_part().contains("copied again"));
+    assert!(changes::replace_a_part(Task::Rebuild, 16).contains("copied again"));
+    assert!(changes::replace_a_part(Task::Backfill, 2).contains("copied again"));
+}
+
+// proves: Y-13
+#[test]
+fn a_backfill_asks_before_it_drops_a_row_that_its_source_has_lost() {
+    assert!(changes::delete_from_the_source(Task::Backfill, Stage::Paused).contains("lost history"));
+    assert!(
+        changes::delete_from_the_source(Task::ForwardedBackfill, Stage::Pending).contains("lost history")
+    );
 }
 
 /// After the EXCHANGE, an ALTER that was sent to the candidate finds the old table under that name.
 // proves: Y-8
 #[test]
 fn a_late_hold_on_merges_passes_the_audit() {
-    let met = run::alter_the_target(Stage::Lifting, |table| {
+    let met = changes::alter_the_target(Stage::Lifting, |table| {
         table.replicas[1].settings.insert(Mark::Hold, Mark::Hold.value().to_owned());
     });
     assert!(met.contains("switched"));

@@ -1,6 +1,8 @@
 //! An operator process: the controllers of the TableRebuild and of its publication, as far as they choose the next pass.
 
 use super::port::Ports;
+use super::task::Task;
+use super::workload::WORKLOAD;
 use crate::support::build;
 use crate::support::repairing::Reader;
 use publication_protocol::admission::Terms;
@@ -9,9 +11,11 @@ use publication_protocol::intent::Intent;
 use publication_protocol::ports::{ControlTable, Environment};
 use publication_protocol::preflight::rights::DatabaseScope;
 use publication_protocol::publisher;
+use publication_protocol::rule::Rule;
 use publication_protocol::unstable::rebuild::{
-    Memory, Readiness, Report, Request, Variant, Wish, pass, rebuild_key,
+    Memory, Readiness, Report, Request, Risk, Wish, pass, rebuild_key,
 };
+use std::collections::BTreeSet;
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
 
@@ -31,11 +35,12 @@ pub struct Objects {
     pub max_chunk_rows: Option<u64>,
     pub only_compares: bool,
     pub is_over: bool,
+    pub accepted: BTreeSet<Risk>,
     generation: i64,
     /// None until the publication is created.
     readiness: Option<Readiness>,
     has_published: bool,
-    /// For the message of a run that never ends.
+    /// The report of the last pass.
     said: Option<Report>,
 }
 
@@ -47,6 +52,7 @@ impl Objects {
             max_chunk_rows,
             only_compares: false,
             is_over: false,
+            accepted: [Risk::MixedReads].into(),
             generation: 1,
             readiness: None,
             has_published: false,
@@ -61,7 +67,17 @@ impl Objects {
         }
     }
 
-    fn request(&self) -> Request {
+    pub fn asks_for_lost_history(&self) -> bool {
+        matches!(&self.said, Some(Report::Again(_, Some(why))) if why.is_about(Rule::Y13))
+            && !self.accepted.contains(&Risk::LostHistory)
+    }
+
+    pub fn accept(&mut self, risk: Risk) {
+        self.accepted.insert(risk);
+        self.change(self.wish);
+    }
+
+    fn request(&self, task: Task) -> Request {
         let mut owner = build::owner();
         let name = std::mem::replace(&mut owner.name, "rebuild".into());
         owner.uid = REBUILD_UID.into();
@@ -77,13 +93,14 @@ impl Objects {
             max_chunk_rows: self.max_chunk_rows,
             databases: vec![DatabaseScope::Name("db".into())],
             dropped_columns: Vec::new(),
-            accepted: [].into(),
+            accepted: self.accepted.clone(),
             max_pause_ms: self.max_pause_ms,
             bytes_per_second: None,
             manual: false,
             only_compares: self.only_compares,
+            workload: (task == Task::HeldRebuild).then(|| WORKLOAD.to_owned()),
             definition: None,
-            variant: Variant::Plain,
+            variant: task.variant(),
         }
     }
 
@@ -146,7 +163,7 @@ impl Operator {
             return;
         }
         let begin = |mut memory: Memory| -> Pass<Memory, Report> {
-            let (ports, request) = (ports.clone(), objects.request());
+            let (ports, request) = (ports.clone(), objects.request(ports.task));
             Box::pin(async move {
                 let report = pass(&ports, &request, &mut memory).await;
                 (memory, report)

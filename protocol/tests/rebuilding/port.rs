@@ -1,12 +1,15 @@
 //! The ports of a rebuild and of its publication. Each call gives way, so a pass can be interleaved or dropped there.
 
-use super::servers::{FEEDER, Servers, hash};
-use super::table::{REPLICAS, Replica};
+use super::queries::Queries;
+use super::servers::{Servers, number_of};
+use super::table::{Replica, hash};
+use super::task::{DISTRIBUTED, FEEDER, Task, VIEW, distributed, shard_of_server};
 use crate::support::build::{self, OLD, TARGET};
 use crate::support::facts::table;
 use crate::support::ports::{Worker, give_way};
 use crate::support::world::{Fault, Inner};
-use publication_protocol::activity::{ActivityAnswer, Forwarder, MemberActivity, RunningQuery};
+use publication_protocol::activity::{ActivityAnswer, MemberActivity, RunningQuery};
+use publication_protocol::admission::distribution::{Layout, LayoutAnswer, LayoutAsk};
 use publication_protocol::admission::read_failure;
 use publication_protocol::authority::Now;
 use publication_protocol::authority::local::{LocalOutcome, SyncAsk};
@@ -18,11 +21,11 @@ use publication_protocol::ports::{
 use publication_protocol::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::rebuild::{
-    Background, Both, Change, Column, Comparison, Description, Effort, Logged, Method, Mutation, Order, Part,
-    Parts, Past, Question, Reading, RebuildPort, Server, SnapshotRequest, Statement, Structure, Table,
-    TableSnapshot, Tally, View, Writer, Writes,
+    Background, Both, Change, Column, Comparison, Description, Effort, Logged, Method, Mutation, Occupant,
+    Order, Part, Parts, Past, Question, Reading, RebuildPort, Scheduler, Server, SnapshotRequest, Statement,
+    Structure, Table, TableSnapshot, Tally, Traffic, View, Writer, Writes,
 };
-use publication_protocol::unstable::server_error::QueryError;
+use publication_protocol::unstable::server_error::{ALL_CONNECTION_TRIES_FAILED, QueryError};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
@@ -32,6 +35,7 @@ const ALTER_LATE_MS_MAX: u64 = 1_900;
 #[derive(Clone)]
 pub struct Ports {
     pub worker: Worker,
+    pub task: Task,
     pub servers: Arc<Mutex<Servers>>,
     /// The column of the partition key becomes a float, so only the whole table can be copied again.
     pub retyped: bool,
@@ -51,7 +55,7 @@ impl Ports {
         effect: impl FnOnce(&mut Inner, &mut Servers, usize) -> T + Send,
     ) -> Option<T> {
         give_way().await;
-        let at = (0..REPLICAS).find(|at| uuid(*at) == *server).unwrap();
+        let at = (0..self.task.servers()).find(|at| uuid(*at) == *server).unwrap();
         self.with(|world, servers| world.members[at].up.then(|| effect(world, servers, at)))
     }
 
@@ -61,7 +65,7 @@ impl Ports {
         read: impl Fn(&Inner, &Servers, usize) -> T + Sync,
     ) -> (Vec<T>, Vec<(String, ReadFailure)>) {
         let (mut answers, mut failures) = (Vec::new(), Vec::new());
-        for at in 0..REPLICAS {
+        for at in 0..self.task.servers() {
             match self.on(&uuid(at), |world, servers, at| read(world, servers, at)).await {
                 Some(answer) => answers.push(answer),
                 None => failures.push((label(at), ReadFailure::Unavailable)),
@@ -70,17 +74,30 @@ impl Ports {
         (answers, failures)
     }
 
+    async fn query<T>(
+        &self,
+        method: &Method,
+        server: &ServerUuid,
+        ask: impl FnOnce(Queries<'_>) -> Result<T, u32> + Send,
+    ) -> Result<T, QueryError> {
+        let task = self.task;
+        let answer = self.on(server, |world, servers, at| {
+            ask(Queries { world, tables: &servers.tables, task, method, at })
+        });
+        answer.await.ok_or(QueryError::NoAnswer)?.map_err(QueryError::Code)
+    }
+
     async fn send_one(&self, order: &Order) -> LocalOutcome {
         let arrive = |world: &mut Inner, servers: &mut Servers, at: usize| {
             let mut fault = None;
-            world.watched(|watch, _| fault = watch.fault(0, "statement", REPLICAS));
+            world.watched(|watch, _| fault = watch.fault(0, "statement", self.task.servers()));
             match fault {
                 _ if world.now.boot_ms > order.by_ms => LocalOutcome::NotSent,
                 None => servers.execute(world, at, order),
                 Some(Fault::LostBefore) => LocalOutcome::Unknown,
                 Some(fault) => {
                     let due_ms = world.now.boot_ms + if let Fault::Delayed(ms) = fault { ms } else { 0 };
-                    let is_alter = matches!(order.statement, Statement::Set { .. });
+                    let is_alter = matches!(order.statement, Statement::Set { .. } | Statement::Workload(_));
                     let latest_ms = if is_alter { order.by_ms + ALTER_LATE_MS_MAX } else { u64::MAX };
                     servers.late.push((due_ms.min(latest_ms), at, order.clone()));
                     LocalOutcome::Unknown
@@ -88,19 +105,31 @@ impl Ports {
             }
         };
         let outcome = self.on(&order.server, arrive).await.unwrap_or(LocalOutcome::NotSent);
-        let go_on = |_: &mut Inner, servers: &mut Servers, _| {
-            servers.copies.contains_key(&order.query_id).then(|| servers.copy_on(&order.query_id))
+        let go_on = |_: &mut Inner, servers: &mut Servers, _| match servers.copies.get(&order.query_id) {
+            None => Some(LocalOutcome::Unknown),
+            Some(copy) if copy.has_failed => Some(LocalOutcome::Failed(ALL_CONNECTION_TRIES_FAILED)),
+            Some(_) => (!servers.copy_on(&order.query_id)).then_some(LocalOutcome::Done),
         };
-        let mut is_copying = outcome == LocalOutcome::Done
-            && matches!(order.statement, Statement::Rows { change: Change::Copy { .. }, .. });
-        while is_copying {
-            let Some(has_more) = self.on(&order.server, go_on).await.flatten() else {
-                return LocalOutcome::Unknown;
-            };
-            is_copying = has_more;
+        if outcome != LocalOutcome::Done
+            || !matches!(order.statement, Statement::Rows { change: Change::Copy { .. }, .. })
+        {
+            return outcome;
         }
-        outcome
+        loop {
+            if let Some(end) = self.on(&order.server, go_on).await.unwrap_or(Some(LocalOutcome::Unknown)) {
+                return end;
+            }
+        }
     }
+}
+
+fn columns(type_of_day: &str) -> Vec<Column> {
+    let column = |name: &str, data_type: &str| Column {
+        name: name.into(),
+        data_type: data_type.into(),
+        ..Column::default()
+    };
+    vec![column("id", "UInt64"), column("day", type_of_day)]
 }
 
 fn uuid(at: usize) -> ServerUuid {
@@ -111,10 +140,10 @@ fn label(at: usize) -> String {
     format!("h{}:8123", at + 1)
 }
 
-fn shown((name, number): (&str, u64), ttl: &str, replica: &Replica, with_parts: bool) -> Table {
+fn shown((name, number): (&str, u64), shard: usize, ttl: &str, replica: &Replica, with_parts: bool) -> Table {
     let settings = replica.settings.iter().map(|(mark, value)| format!(", {} = {value}", mark.setting()));
     let engine_full = format!(
-        "ReplicatedMergeTree('/{number}', 'r') ORDER BY id {ttl}SETTINGS index_granularity = 8{}",
+        "ReplicatedMergeTree('/{shard}/{number}', 'r') ORDER BY id {ttl}SETTINGS index_granularity = 8{}",
         String::from_iter(settings)
     );
     let mut shown = Table {
@@ -122,7 +151,7 @@ fn shown((name, number): (&str, u64), ttl: &str, replica: &Replica, with_parts: 
         engine: "ReplicatedMergeTree".into(),
         create_query: format!("CREATE TABLE db.{name} (`id` UInt64) ENGINE = {engine_full}"),
         engine_full,
-        keeper_path: Some(format!("/{number}")),
+        keeper_path: Some(format!("/{shard}/{number}")),
         parts: Parts { mutating: replica.is_mutating(), ..Parts::default() },
         name: table("db", name),
         ..Table::default()
@@ -167,34 +196,49 @@ impl Catalog for Ports {
     async fn activity(&self) -> ActivityAnswer {
         let read = |_: &Inner, servers: &Servers, at: usize| {
             let mut its = MemberActivity::idle(uuid(at));
-            for insert in servers.inserts.iter().filter(|insert| insert.at == at) {
+            for insert in servers.clients.inserts.iter().filter(|insert| insert.at == at) {
                 let head = format!("INSERT INTO db.{} VALUES", insert.into);
                 its.queries.push(RunningQuery { id: insert.id.to_string(), head, ..RunningQuery::default() });
             }
-            let clause = format!("CREATE MATERIALIZED VIEW db.view TO db.{TARGET}");
-            its.forwarders.push(Forwarder { name: table("db", "view"), clause });
-            its.triggers.push((table("db", FEEDER.0), table("db", "view")));
+            its.forwarders = self.task.forwarders();
+            its.triggers.push((table("db", FEEDER), table("db", VIEW)));
+            its.holding.extend(
+                servers.clients.queued.iter().any(|it| it.at == at).then(|| table("db", DISTRIBUTED)),
+            );
             its
         };
         let (members, failures) = self.on_each(read).await;
         ActivityAnswer { members, failures }
     }
 
+    async fn layouts(&self, _: &LayoutAsk) -> LayoutAnswer {
+        let (mut answer, mut layout, own) = (LayoutAnswer::default(), Layout::default(), distributed());
+        layout.tables.insert(own.name.table, (own.uuid, own.create_query));
+        layout.weights = [(1, 1), (2, 1)].into();
+        let (members, failures) = self.on_each(|_, _, at| (uuid(at), layout.clone())).await;
+        (answer.members, answer.failures) = (members.into_iter().collect(), failures);
+        answer
+    }
+
     async fn snapshot(&self, ask: &SnapshotRequest) -> TableSnapshot {
         let ttl = if self.expiring { "TTL toDateTime(id) " } else { "" };
         let read = |world: &Inner, servers: &Servers, at: usize| {
-            let is_asked =
-                |name: &String| name.starts_with(TARGET) || ask.others.iter().any(|it| it.table == *name);
-            let tables =
-                world.members[at].tables.iter().filter(|(name, _)| is_asked(name)).map(|(name, number)| {
-                    let its = &servers.tables[number];
-                    let mut table =
-                        shown((name, *number), ttl, &its.replicas[at], ask.parts_of.contains(name));
-                    table.create_query += its.comment;
+            let is_source = |name: &String| ask.sources.iter().any(|it| it.table == *name);
+            let is_asked = |name: &String| {
+                name.starts_with(TARGET) || is_source(name) || ask.others.iter().any(|it| it.table == *name)
+            };
+            let stored =
+                world.members[at].tables.iter().filter(|(name, _)| is_asked(name)).map(|(name, &number)| {
+                    let with_parts = ask.parts_of.contains(name) || is_source(name);
+                    let replica = servers.tables.replica(number, at);
+                    let mut table = shown((name, number), shard_of_server(at), ttl, replica, with_parts);
+                    table.create_query += servers.tables.comment(number, at);
                     table
                 });
+            let tables =
+                stored.chain(self.task.passing_tables().into_iter().filter(|it| is_asked(&it.name.table)));
             let running =
-                servers.copies.iter().filter(|(_, copy)| copy.at == at).map(|(id, _)| (id.clone(), 0));
+                servers.copies.iter().filter(|(_, copy)| copy.runs_on(at)).map(|(id, _)| (id.clone(), 0));
             Server {
                 uuid: uuid(at),
                 label: label(at),
@@ -213,7 +257,7 @@ impl Catalog for Ports {
             let sync = |world: &mut Inner, servers: &mut Servers, at: usize| {
                 let number = world.members[at].tables.get(&ask.table.table);
                 number.map_or(LocalOutcome::Failed(60), |number| {
-                    servers.table(*number).replicas[at].sync();
+                    servers.tables.replica_mut(*number, at).sync();
                     LocalOutcome::Done
                 })
             };
@@ -236,24 +280,23 @@ impl RebuildPort for Ports {
         false
     }
 
-    async fn output(&self, _: &ServerUuid, query: &str) -> Result<Vec<Column>, QueryError> {
-        panic!("only a backfill describes {query}")
+    async fn output(&self, _: &ServerUuid, _: &str) -> Result<Vec<Column>, QueryError> {
+        Ok(columns("UInt8"))
     }
 
-    async fn describe(&self, _: &Names, _: &[TableName]) -> Result<Description, Finding> {
-        let column = |name: &str, data_type: &str| Column {
-            name: name.into(),
-            data_type: data_type.into(),
-            ..Column::default()
-        };
+    async fn describe(&self, _: &Names, others: &[TableName]) -> Result<Description, Finding> {
         let structure = |data_type: &str| Structure {
-            columns: vec![column("id", "UInt64"), column("day", data_type)],
+            columns: columns(data_type),
             partition_key: "day".into(),
             ..Structure::default()
         };
         let structures =
             Both { old: "UInt8", new: if self.retyped { "Float64" } else { "UInt8" } }.map(structure);
-        Ok(Description { structures, ..Description::default() })
+        Ok(Description {
+            structures,
+            others: vec![structure("UInt8"); others.len()],
+            ..Description::default()
+        })
     }
 
     async fn flush_logs(&self) -> Vec<(String, LocalOutcome)> {
@@ -270,11 +313,11 @@ impl RebuildPort for Ports {
     }
 
     async fn logged_creation(&self, _: &ServerUuid, table: &TableName) -> Result<u64, Finding> {
-        panic!("only a backfill reads when {table:?} was created")
+        panic!("Keeper knows when {table:?} was created")
     }
 
     async fn finished_mutations(&self, server: &ServerUuid, _: &TableName) -> Result<Vec<Mutation>, Finding> {
-        let found = self.on(server, |_, servers, at| servers.table(OLD).replicas[at].finished.clone()).await;
+        let found = self.on(server, |_, servers, at| servers.tables.replica(OLD, at).finished.clone()).await;
         found.ok_or_else(|| read_failure("h1", ReadFailure::Unavailable))
     }
 
@@ -283,7 +326,7 @@ impl RebuildPort for Ports {
     }
 
     async fn past(&self, _: &ServerUuid, view: &TableName, _: &Table, _: &Table) -> Result<Past, Finding> {
-        panic!("only a backfill reads the past of {view:?}")
+        panic!("the rows of {view:?} show every loss")
     }
 
     async fn paused_tables(&self) -> Result<BTreeSet<TableName>, Finding> {
@@ -294,12 +337,54 @@ impl RebuildPort for Ports {
         Ok(self.with(|world, _| !world.unfinished().is_empty()))
     }
 
-    async fn background_writes(&self, _: &Background) -> Result<Writes, Finding> {
-        Ok(Writes::new())
+    async fn background_writes(&self, of: &Background) -> Result<Writes, Finding> {
+        let mut all = Writes::new();
+        self.with(|world, servers| {
+            for at in 0..self.task.servers() {
+                for number in of.merging.iter().flat_map(|name| number_of(world, at, name)) {
+                    all.extend(
+                        servers
+                            .tables
+                            .replica(number, at)
+                            .merges()
+                            .map(|part| (uuid(at), format!("{number}/{part}"))),
+                    );
+                }
+            }
+        });
+        Ok(all)
     }
 
     async fn refused_inserts(&self, _: u64) -> Result<Vec<(RunningQuery, u64)>, Finding> {
         Ok(Vec::new())
+    }
+
+    async fn schedulers(&self) -> Result<Vec<Scheduler>, Finding> {
+        let (all, failures) = self.on_each(|_, servers, at| servers.workloads[at].scheduler()).await;
+        failures.first().map_or(Ok(all), |(label, failure)| Err(read_failure(label, *failure)))
+    }
+
+    async fn traffic(&self, server: &ServerUuid, _: &str) -> Result<Traffic, Finding> {
+        let read = |_: &mut Inner, servers: &mut Servers, at: usize| {
+            let own = servers.clients.inserts.iter().filter(|it| it.at == at);
+            servers.workloads[at]
+                .traffic(own.map(|it| Occupant { id: it.id.to_string(), ..Occupant::default() }).collect())
+        };
+        self.on(server, read).await.ok_or_else(|| read_failure("h1", ReadFailure::Unavailable))
+    }
+
+    async fn enter_workload(&self, server: &ServerUuid, _: &str) -> LocalOutcome {
+        loop {
+            match self.on(server, |_, servers, at| servers.workloads[at].admit()).await {
+                Some(true) => return LocalOutcome::Done,
+                Some(false) => {}
+                None => return LocalOutcome::Unknown,
+            }
+        }
+    }
+
+    async fn flush_inserts(&self, server: &ServerUuid) -> LocalOutcome {
+        self.on(server, |_, _, _| LocalOutcome::Done).await.unwrap_or(LocalOutcome::NotSent)
     }
 
     async fn uncommitted(
@@ -308,8 +393,9 @@ impl RebuildPort for Ports {
     ) -> Result<Vec<BTreeMap<String, u64>>, Finding> {
         let mut all = Vec::new();
         for (server, path) in paths {
-            let lowest = |_: &mut Inner, servers: &mut Servers, _| {
-                let held = servers.table(path[1..].parse().unwrap()).uncommitted.iter().rev();
+            let lowest = |_: &mut Inner, servers: &mut Servers, at| {
+                let (_, number) = path.rsplit_once('/').unwrap();
+                let held = servers.tables.on(number.parse().unwrap(), at).uncommitted.iter().rev();
                 held.map(|(partition, block)| (partition.to_string(), *block)).collect()
             };
             all.push(
@@ -326,9 +412,7 @@ impl RebuildPort for Ports {
         question: Question,
         _: Effort,
     ) -> Result<Vec<Tally>, QueryError> {
-        self.on(server, |world, servers, at| servers.answer(world, at, method, &question))
-            .await
-            .unwrap_or(Err(QueryError::NoAnswer))
+        self.query(method, server, |it| it.answer(&question)).await
     }
 
     async fn compare(
@@ -338,8 +422,7 @@ impl RebuildPort for Ports {
         query: Comparison,
         _: Effort,
     ) -> Result<Vec<Reading>, QueryError> {
-        let sums = self.on(server, |world, servers, at| servers.sums(world, at, method, &query));
-        sums.await.unwrap_or(Err(QueryError::NoAnswer))
+        self.query(method, server, |it| it.sums(&query)).await
     }
 
     async fn send(&self, orders: &[Order]) -> Vec<LocalOutcome> {

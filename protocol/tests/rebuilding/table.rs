@@ -1,14 +1,27 @@
-//! One ReplicatedMergeTree table: block numbers in Keeper, and replicas that follow its log at their own pace.
+//! ReplicatedMergeTree tables: block numbers in Keeper, and replicas that follow a log at their own pace.
 
-use publication_protocol::unstable::rebuild::{Chunk, Mark, Mutation, Ranges};
+use super::task::{SOURCE, Task, shard_of_server};
+use crate::support::build::{NEW, OLD};
+use publication_protocol::unstable::rebuild::{Chunk, Deletion, Mark, Mutation, Ranges};
 use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 
+/// A shard has at most so many. Servers are counted from 0, shard by shard.
 pub const REPLICAS: usize = 2;
 pub const PARTITIONS: usize = 2;
 /// These rows keep another table's block number, as those of an attached part do.
-const ATTACHED: [u64; 4] = [14, 17, 20, 23];
+pub const ATTACHED: [u64; 4] = [14, 17, 20, 23];
 /// So does a row that replaces another. Its id is higher by this much.
 pub const CORRECTED: u64 = 1_000_000;
+
+/// The target has another partition key than the other tables.
+pub fn partition_of(table: u64, id: u64) -> usize {
+    (if table == OLD { id } else { id / 2 }) as usize % PARTITIONS
+}
+
+pub fn hash(value: &impl Hash) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::default().hash_one(value)
+}
 
 #[derive(Debug, Clone)]
 pub struct Part {
@@ -59,6 +72,16 @@ impl Replica {
         self.queue.iter().any(|entry| matches!(entry, Entry::Delete { .. }))
     }
 
+    /// The names of the parts that its queued merges will write.
+    pub fn merges(&self) -> impl Iterator<Item = String> {
+        self.queue.iter().filter_map(|entry| match entry {
+            Entry::Merge { partition, blocks: (first, last), .. } => {
+                Some(format!("{partition}_{first}_{last}"))
+            }
+            _ => None,
+        })
+    }
+
     /// Sorted. All rows if there are no ranges.
     pub fn ids(&self, ranges: Option<&Ranges>) -> Vec<u64> {
         let mut ids = Vec::new();
@@ -83,6 +106,16 @@ impl Replica {
             }
         }
         Self { parts, ..Self::default() }.ids(Some(&chunk.ranges))
+    }
+
+    /// A condition is like `(id = 1) OR (id = 2)`.
+    pub fn deleted_by(&self, deletion: &Deletion) -> Vec<u64> {
+        let mut ids = self.ids(None);
+        ids.retain(|id| {
+            deletion.partitions.contains(&partition_of(OLD, *id).to_string())
+                || deletion.condition.as_ref().is_some_and(|it| it.contains(&format!("(id = {id})")))
+        });
+        [ids, self.ids(Some(&deletion.blocks))].concat()
     }
 
     /// False if its queue is empty.
@@ -172,8 +205,8 @@ impl Table {
         let part = Part { partition, blocks: (block, block), mutation: 0, rows };
         self.uncommitted.remove(&(partition, block));
         self.log(&Entry::Get(part.clone()));
-        self.replicas[at].queue.pop();
-        self.replicas[at].parts.push(part);
+        self.replicas[at % REPLICAS].queue.pop();
+        self.replicas[at % REPLICAS].parts.push(part);
     }
 
     /// Merges the last two parts, unless an insert holds a block between them.
@@ -181,10 +214,10 @@ impl Table {
         let own = self.committed.parts.iter().filter(|part| part.partition == partition);
         let all: BTreeSet<(u64, u64)> = own.map(|part| part.blocks).collect();
         let Some((first, last)) = all.iter().nth_back(1).zip(all.last()) else { return };
-        if !self.replicas[at].has(Mark::Hold)
+        if !self.replicas[at % REPLICAS].has(Mark::Hold)
             && self.uncommitted.range((partition, first.0)..(partition, last.1)).next().is_none()
         {
-            let numbered = self.replicas[at].has(Mark::Numbering);
+            let numbered = self.replicas[at % REPLICAS].has(Mark::Numbering);
             self.log(&Entry::Merge { partition, blocks: (first.0, last.1), numbered });
         }
     }
@@ -200,5 +233,44 @@ impl Table {
     pub fn delete(&mut self, condition: String, ids: BTreeSet<u64>) {
         let versions = std::array::from_fn(|partition| self.draw(partition));
         self.log(&Entry::Delete { condition, versions, ids });
+    }
+}
+
+/// Every table, by its number in the world and its shard.
+#[derive(Debug, Default)]
+pub struct Tables(BTreeMap<(u64, usize), Table>);
+
+impl Tables {
+    pub const NUMBERS: [u64; 3] = [OLD, NEW, SOURCE];
+
+    pub fn new(task: Task) -> Self {
+        let on = |at: usize| Self::NUMBERS.map(|number| ((number, shard_of_server(at)), Table::default()));
+        Self((0..task.servers()).flat_map(on).collect())
+    }
+
+    /// The table in this server's shard.
+    pub fn on(&mut self, number: u64, at: usize) -> &mut Table {
+        self.0.get_mut(&(number, shard_of_server(at))).unwrap()
+    }
+
+    pub fn comment(&self, number: u64, at: usize) -> &'static str {
+        self.0[&(number, shard_of_server(at))].comment
+    }
+
+    pub fn replica(&self, number: u64, at: usize) -> &Replica {
+        &self.0[&(number, shard_of_server(at))].replicas[at % REPLICAS]
+    }
+
+    pub fn replica_mut(&mut self, number: u64, at: usize) -> &mut Replica {
+        &mut self.on(number, at).replicas[at % REPLICAS]
+    }
+
+    pub fn replicas(&mut self) -> impl Iterator<Item = &mut Replica> {
+        self.0.values_mut().flat_map(|table| &mut table.replicas)
+    }
+
+    /// The committed rows of all shards.
+    pub fn ids(&self, number: u64) -> BTreeSet<u64> {
+        self.0.range((number, 0)..(number + 1, 0)).flat_map(|(_, table)| table.committed.ids(None)).collect()
     }
 }

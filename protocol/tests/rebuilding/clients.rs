@@ -1,0 +1,185 @@
+//! The inserts of clients, on their way through the view and the queues of the Distributed table.
+
+use super::table::{ATTACHED, Tables, partition_of};
+use super::task::{FEEDER, SOURCE, Task, shard_of_server};
+use crate::support::build::{OLD, TARGET};
+use crate::support::world::Inner;
+use publication_protocol::unstable::rebuild::Mark;
+use publication_protocol::unstable::server_error::{ALL_CONNECTION_TRIES_FAILED, TOO_MANY_PARTS};
+use std::collections::BTreeSet;
+
+/// Most queued rows wait this long, unless their queue is flushed.
+const BACKOFF_MS: u64 = 30_000;
+
+#[derive(Debug, Clone, Copy)]
+enum Write {
+    Table(u64),
+    Queue,
+}
+
+/// It finds its tables and checks the pause. In each table it then takes a block number and commits. Anything may happen in between.
+#[derive(Debug)]
+pub struct Insert {
+    pub id: u64,
+    pub at: usize,
+    pub into: &'static str,
+    /// What it has not written yet.
+    writes: Vec<Write>,
+    is_checked: bool,
+    block: Option<u64>,
+    /// It does not go on before this time.
+    due_ms: u64,
+}
+
+/// A row that a server has to send to another shard. It survives a restart.
+#[derive(Debug, Clone, Copy)]
+pub struct Queued {
+    pub at: usize,
+    id: u64,
+    shard: usize,
+    due_ms: u64,
+}
+
+#[derive(Debug, Default)]
+pub struct Clients {
+    pub inserts: Vec<Insert>,
+    pub queued: Vec<Queued>,
+    pub acknowledged: BTreeSet<u64>,
+    /// Either the source or the view has written these rows, and their inserts still run or have failed.
+    pub half_written: BTreeSet<u64>,
+    pub was_refused: bool,
+    task: Task,
+    /// The last id before the view of a backfill was created, or the shard of a rebalance was added.
+    last_early_id: u64,
+    ids: u64,
+}
+
+impl Clients {
+    pub fn new(task: Task) -> Self {
+        Self { task, last_early_id: u64::MAX, ..Self::default() }
+    }
+
+    /// Creates the view or adds the shard, once the running inserts have ended.
+    pub fn end_the_early_rows(&mut self, tables: &mut Tables, now_ms: u64) {
+        self.last_early_id = self.ids;
+        while self.task != Task::Rebuild && !self.inserts.is_empty() {
+            self.inserts[0].due_ms = 0;
+            self.go_on(tables, 0, now_ms, 0);
+        }
+    }
+
+    /// The shard whose target gets this row from its insert.
+    pub fn destination(&self, id: u64) -> Option<usize> {
+        if self.passes_no_view(id) {
+            None
+        } else if id > self.last_early_id {
+            self.task.keeps(id).then(|| self.task.shard_of_row(id))
+        } else {
+            (!self.task.is_backfill()).then_some(0)
+        }
+    }
+
+    /// An ATTACH fires no view, so only the backfill brings such a row to the target. Nobody attaches one after the switch.
+    fn passes_no_view(&self, id: u64) -> bool {
+        self.task.is_backfill() && ATTACHED.contains(&id)
+    }
+
+    pub fn begin(&mut self, world: &Inner, tables: &Tables, at: usize, into: &'static str) {
+        self.ids += 1;
+        if self.passes_no_view(self.ids) && world.members[at].tables[TARGET] != OLD {
+            return;
+        }
+        if into == FEEDER && tables.replica(SOURCE, at).has(Mark::Pause) {
+            self.was_refused = true;
+            return;
+        }
+        let (id, target) = (self.ids, Write::Table(world.members[at].tables[TARGET]));
+        let mut writes = Vec::from_iter(self.task.is_backfill().then_some(Write::Table(SOURCE)));
+        writes.extend(
+            self.destination(id).map(|it| if it == shard_of_server(at) { target } else { Write::Queue }),
+        );
+        // A view can commit before its source does.
+        if id.is_multiple_of(3) {
+            writes.reverse();
+        }
+        self.inserts.push(Insert { id, at, into, writes, is_checked: false, block: None, due_ms: 0 });
+    }
+
+    /// One step of an insert, which then takes `ms` until its next.
+    pub fn go_on(&mut self, tables: &mut Tables, index: usize, now_ms: u64, ms: u64) {
+        if self.inserts[index].due_ms > now_ms {
+            return;
+        }
+        let mut insert = self.inserts.remove(index);
+        let is_paused = |it: &Write| matches!(*it, Write::Table(number) if tables.replica(number, insert.at).has(Mark::Pause));
+        if insert.is_checked {
+            self.write(tables, &mut insert, now_ms);
+        } else if insert.writes.iter().any(is_paused) {
+            self.was_refused = true;
+            return;
+        }
+        if insert.writes.is_empty() {
+            self.half_written.remove(&insert.id);
+            self.acknowledged.insert(insert.id);
+        } else {
+            self.inserts.push(Insert { is_checked: true, due_ms: now_ms + ms, ..insert });
+        }
+    }
+
+    fn write(&mut self, tables: &mut Tables, insert: &mut Insert, now_ms: u64) {
+        let Insert { id, at, .. } = *insert;
+        match (insert.writes[0], insert.block.take()) {
+            (Write::Table(number), None) => {
+                insert.block = Some(tables.on(number, at).allocate(partition_of(number, id)));
+                return;
+            }
+            (Write::Table(number), Some(block)) => {
+                tables.on(number, at).commit(at, (partition_of(number, id), block), &[id], true);
+            }
+            (Write::Queue, _) => {
+                let due_ms = if id.is_multiple_of(5) { now_ms } else { now_ms + BACKOFF_MS };
+                self.queued.push(Queued { at, id, shard: self.destination(id).unwrap(), due_ms });
+            }
+        }
+        insert.writes.remove(0);
+        self.half_written.insert(id);
+    }
+
+    /// Sends the rows of one server's queue that are due by this time. It stops at the first error, and gives its code.
+    pub fn send_queued(
+        &mut self,
+        world: &Inner,
+        tables: &mut Tables,
+        at: usize,
+        by_ms: u64,
+    ) -> Result<(), u32> {
+        while let Some(index) = self.queued.iter().position(|it| it.at == at && it.due_ms <= by_ms) {
+            let Queued { id, shard, .. } = self.queued[index];
+            let to = running_replica(world, shard, id).ok_or(ALL_CONNECTION_TRIES_FAILED)?;
+            let number = world.members[to].tables[TARGET];
+            if tables.replica(number, to).has(Mark::Pause) {
+                return Err(TOO_MANY_PARTS);
+            }
+            let (table, partition) = (tables.on(number, to), partition_of(number, id));
+            let block = table.allocate(partition);
+            table.commit(to, (partition, block), &[id], false);
+            self.queued.remove(index);
+        }
+        Ok(())
+    }
+
+    pub fn crash(&mut self, tables: &mut Tables, at: usize) {
+        for insert in self.inserts.extract_if(.., |insert| insert.at == at) {
+            if let (Write::Table(number), Some(block)) = (insert.writes[0], insert.block) {
+                tables.on(number, at).uncommitted.remove(&(partition_of(number, insert.id), block));
+            }
+        }
+    }
+}
+
+/// The server that another one reaches in this shard. `pick` chooses among several.
+pub fn running_replica(world: &Inner, shard: usize, pick: u64) -> Option<usize> {
+    let is_fit = |at: &usize| shard_of_server(*at) == shard && world.members[*at].up;
+    let all = Vec::from_iter((0..world.members.len()).filter(is_fit));
+    Some(all[(pick as usize).checked_rem(all.len())?])
+}

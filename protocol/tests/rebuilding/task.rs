@@ -1,0 +1,114 @@
+//! What a run does, and which servers and tables it has for that.
+
+use super::table::REPLICAS;
+use crate::support::build::{OLD, TARGET};
+use crate::support::facts::table;
+use publication_protocol::activity::Forwarder;
+use publication_protocol::sqltext::TableName;
+use publication_protocol::unstable::rebuild::{Table, Variant};
+use std::collections::BTreeSet;
+
+/// A materialized view passes its rows to the target. It stores them only in a backfill.
+pub const FEEDER: &str = "feed";
+/// The feeder's number in the world.
+pub const SOURCE: u64 = 3;
+pub const VIEW: &str = "view";
+/// It shards the target by the id.
+pub const DISTRIBUTED: &str = "spread";
+/// The number of replicas of each shard.
+pub const TWO_SHARDS: &[u32] = &[REPLICAS as u32, 1];
+/// The view of a backfill leaves out the multiples of this.
+const FILTERED: u64 = 7;
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Task {
+    #[default]
+    Rebuild,
+    /// The same with `holdWriters`.
+    HeldRebuild,
+    /// The view is younger than some rows of its source.
+    Backfill,
+    /// The same on two shards, with a view that writes through the Distributed table.
+    ForwardedBackfill,
+    /// The second shard is younger than some rows, and than some queued inserts.
+    Rebalance,
+}
+
+pub fn shard_of_server(at: usize) -> usize {
+    at / REPLICAS
+}
+
+impl Task {
+    pub fn is_backfill(self) -> bool {
+        matches!(self, Self::Backfill | Self::ForwardedBackfill)
+    }
+
+    pub fn is_sharded(self) -> bool {
+        matches!(self, Self::ForwardedBackfill | Self::Rebalance)
+    }
+
+    pub fn servers(self) -> usize {
+        if self.is_sharded() { TWO_SHARDS.iter().sum::<u32>() as usize } else { REPLICAS }
+    }
+
+    /// The table whose rows are copied.
+    pub fn copied(self) -> u64 {
+        if self.is_backfill() { SOURCE } else { OLD }
+    }
+
+    /// Whether the target gets this row.
+    pub fn keeps(self, id: u64) -> bool {
+        !(self.is_backfill() && id.is_multiple_of(FILTERED))
+    }
+
+    /// Each shard gets rows of every partition.
+    pub fn shard_of_row(self, id: u64) -> usize {
+        if self.is_sharded() { id as usize / 4 % TWO_SHARDS.len() } else { 0 }
+    }
+
+    pub fn variant(self) -> Variant<BTreeSet<String>, TableName> {
+        match self {
+            Self::Rebuild | Self::HeldRebuild => Variant::Plain,
+            Self::Backfill | Self::ForwardedBackfill => Variant::Backfill(BTreeSet::new()),
+            Self::Rebalance => Variant::Rebalance(table("db", DISTRIBUTED)),
+        }
+    }
+
+    /// The tables that store no rows.
+    pub fn passing_tables(self) -> Vec<Table> {
+        let to = if self.is_sharded() { DISTRIBUTED } else { TARGET };
+        let filter = if self.is_backfill() { &format!(" WHERE (id % {FILTERED}) != 0") } else { "" };
+        let view = Table {
+            name: table("db", VIEW),
+            uuid: VIEW.into(),
+            engine: "MaterializedView".into(),
+            create_query: format!(
+                "CREATE MATERIALIZED VIEW db.{VIEW} TO db.{to} (`id` UInt64, `day` UInt8) AS SELECT id, day FROM db.{FEEDER}{filter}"
+            ),
+            ..Table::default()
+        };
+        [view].into_iter().chain(self.is_sharded().then(distributed)).collect()
+    }
+
+    pub fn forwarders(self) -> Vec<Forwarder> {
+        let forwarder = |it: Table| {
+            let clause = if it.name.table == VIEW { it.create_query } else { it.engine_full };
+            Forwarder { name: it.name, clause }
+        };
+        self.passing_tables().into_iter().map(forwarder).collect()
+    }
+}
+
+pub fn distributed() -> Table {
+    let engine_full = format!("Distributed('c', 'db', '{TARGET}', intDiv(id, 4))");
+    Table {
+        name: table("db", DISTRIBUTED),
+        uuid: DISTRIBUTED.into(),
+        engine: "Distributed".into(),
+        create_query: format!(
+            "CREATE TABLE db.{DISTRIBUTED} (`id` UInt64, `day` UInt8) ENGINE = {engine_full}"
+        ),
+        engine_full,
+        ..Table::default()
+    }
+}
