@@ -91,7 +91,11 @@ impl Chore {
         let engine = self.definition(tables).engine;
         // Of a backfill's merging candidate, only the sums are compared.
         let is_compared = !(self.on_candidate && tables.variant == Variant::Backfill && engine.replaces());
+        // No view follows such a change, so the backfill may have the rows from before it or from after it.
+        let has_two_results = !tables.has_compared_source()
+            && (self.removes_ids() || matches!(self.verb, Update | LightweightUpdate));
         is_compared
+            && !has_two_results
             && match self.verb {
                 LightweightUpdate | DeleteByPatch => {
                     tables.has_block_columns && !engine.sums() && lane != Lane::V24_8
@@ -189,7 +193,7 @@ impl Begun<'_> {
             Deduplicate => format!("OPTIMIZE TABLE {table} FINAL DEDUPLICATE"),
             DeduplicateBy => {
                 let more = if engine.collapses() { ", revision, sign" } else { "" };
-                format!("OPTIMIZE TABLE {table} FINAL DEDUPLICATE BY id, account, day{more}")
+                format!("OPTIMIZE TABLE {table} FINAL DEDUPLICATE BY id, account, day, expires{more}")
             }
             Cleanup => format!("OPTIMIZE TABLE {table} FINAL CLEANUP"),
             Insert => format!("INSERT INTO {table} {foreign_rows}"),

@@ -1,34 +1,62 @@
 //! The right rows, by plain SQL. No answer depends on which parts a server has merged.
 
-use super::tables::{EXPIRED, Engine, Tables, Variant};
+use super::tables::{EXPIRED, Engine, Shape, Tables, Variant};
 use crate::rebuild::trial::{Trial, same_rows};
 use crate::stage::expect;
 use publication_e2e::Result;
 use std::collections::BTreeSet;
 
+/// Each of these can follow FROM.
+struct Rows {
+    stored: String,
+    merged: String,
+}
+
+impl Rows {
+    fn of(table: &str) -> Self {
+        Self { stored: table.to_owned(), merged: format!("{table} FINAL") }
+    }
+
+    fn through(self, query: impl Fn(&str) -> String) -> Self {
+        Self { stored: format!("({})", query(&self.stored)), merged: format!("({})", query(&self.merged)) }
+    }
+}
+
 /// What each member must serve after the switch, by the rows that the copied table has now.
 pub async fn wanted_rows(trial: &Trial<'_>, tables: &Tables) -> Result<Vec<String>> {
     trial.sync(&tables.source()).await?;
     let (old, new) = (tables.old.engine, tables.new.engine);
+    let engine = if old == Engine::Plain { new } else { old };
     let shards = trial.stage.env.cluster.shards();
     let mut wanted = Vec::new();
     for (shard, members) in shards.iter().enumerate() {
-        let query = match tables.variant {
-            Variant::Rebuild => visible(tables, if old == Engine::Plain { new } else { old }, "{table}"),
-            Variant::Backfill => visible(tables, new, &format!("({})", tables.view())),
-            Variant::Rebalance => visible(
-                tables,
-                new,
-                &format!("(SELECT * FROM {{table}}_all WHERE id % {} = {shard})", shards.len()),
-            ),
+        let own = |rows: &str| format!("SELECT * FROM {rows} WHERE id % {} = {shard}", shards.len());
+        let view = |rows: &str| tables.view(rows);
+        let rows = match tables.variant {
+            Variant::Rebuild => Rows::of("{table}"),
+            Variant::Backfill if tables.shape == Shape::Forwarded => {
+                Rows::of("cluster(main, {table}_raw)").through(own).through(view)
+            }
+            Variant::Backfill => Rows::of("{table}_raw").through(view),
+            // Without a version, the row that is on its right shard wins.
+            Variant::Rebalance if old == Engine::Replacing => Rows::of("{table}_all").through(|rows| {
+                format!("{} ORDER BY _shard_num = {shard} + 1 DESC LIMIT 1 BY id", own(rows))
+            }),
+            Variant::Rebalance => Rows::of("{table}_all").through(own),
         };
-        wanted.extend(vec![trial.sql(&query).await?; members.len()]);
+        let first_member = wanted.len();
+        wanted
+            .extend(vec![trial.sql_on(first_member, &visible(tables, engine, &rows)).await?; members.len()]);
     }
     Ok(wanted)
 }
 
 pub async fn serves(trial: &Trial<'_>, tables: &Tables, wanted: &[String]) -> Result<()> {
-    let found = trial.read_everywhere(&visible(tables, tables.new.engine, "{table}")).await?;
+    if tables.shape == Shape::Forwarded {
+        // A result that was left in a queue would arrive a second time.
+        trial.sql_everywhere("SYSTEM FLUSH DISTRIBUTED {table}_all").await?;
+    }
+    let found = trial.read_everywhere(&visible(tables, tables.new.engine, &Rows::of("{table}"))).await?;
     (0..found.len()).try_for_each(|member| same_rows(member, found[member].lines(), wanted[member].lines()))
 }
 
@@ -41,7 +69,9 @@ pub fn has_ids(rows: &[String], mut ids: Vec<u64>) -> Result<()> {
 }
 
 /// A query for what this engine leaves of the rows.
-fn visible(tables: &Tables, engine: Engine, rows: &str) -> String {
+fn visible(tables: &Tables, engine: Engine, Rows { stored: rows, merged }: &Rows) -> String {
+    // The groups depend on the split into inserts, and their totals do not.
+    let engine = if tables.shape == Shape::Grouped { Engine::Summing } else { engine };
     let alive = if tables.has_ttl { "WHERE expires > now()" } else { "WHERE 1" };
     let keys = "id, account, day, expires";
     let newest = format!("SELECT * FROM {rows} {alive} ORDER BY revision DESC LIMIT 1 BY id");
@@ -49,15 +79,15 @@ fn visible(tables: &Tables, engine: Engine, rows: &str) -> String {
     let with_signs = |identity: &str| {
         let signs = format!("FROM {rows} {alive} GROUP BY {identity} HAVING sum(sign)");
         format!(
-            "SELECT id, toString(tuple(*)) FROM {rows} FINAL WHERE sign = 1 AND ({identity}) IN (SELECT {identity} {signs} > 0) \
+            "SELECT id, toString(tuple(*)) FROM {merged} WHERE sign = 1 AND ({identity}) IN (SELECT {identity} {signs} > 0) \
              UNION ALL SELECT id, toString(({identity}, sum(sign))) {signs} != 0"
         )
     };
     match engine {
         Engine::Plain => format!("SELECT * FROM {rows} {alive}"),
-        Engine::Replacing => format!("SELECT * FROM {rows} FINAL {alive}"),
+        Engine::Replacing => format!("SELECT * FROM {merged} {alive}"),
         Engine::Versioned => newest,
-        Engine::WithTombstones => format!("SELECT * FROM {rows} FINAL {alive} AND NOT gone"),
+        Engine::WithTombstones => format!("SELECT * FROM {merged} {alive} AND NOT gone"),
         Engine::Summing => format!("SELECT {keys}, sum(amount) FROM {rows} {alive} GROUP BY ALL"),
         Engine::Aggregating => {
             format!("SELECT {keys}, sum(amount), uniqExactMerge(users) FROM {rows} {alive} GROUP BY ALL")

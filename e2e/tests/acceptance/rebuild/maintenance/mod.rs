@@ -43,6 +43,15 @@ pub const CASES: &[Case] = &[
     case("maintained_rebalances_on_replicas_in_the_test_build", UNEVEN, |s| {
         Box::pin(seeds(s, Rebalance, Test, "5..7"))
     }),
+    case("maintained_backfills_of_other_views", ONE_SERVER, |s| {
+        Box::pin(seeds(s, Backfill, Shipped, "8..14"))
+    }),
+    case("maintained_backfills_through_a_distributed_table", TWO_BY_ONE, |s| {
+        Box::pin(seeds(s, Backfill, Test, "14..16"))
+    }),
+    case("maintained_rebalances_of_other_engines", TWO_BY_ONE, |s| {
+        Box::pin(seeds(s, Rebalance, Shipped, "8..14"))
+    }),
 ];
 
 /// The proxies' logs are emptied after so many seeds, because they would fill the memory.
@@ -54,10 +63,11 @@ async fn seeds(s: &mut Stage, variant: Variant, build: Build, default: &str) -> 
         s.use_test_build().await?;
     }
     s.allow_rebuilds(|_| {}).await?;
-    match variant {
-        Rebuild => {}
-        Backfill => s.grant_besides("--backfill").await?,
-        Rebalance => s.grant_besides("--rebalance").await?,
+    if variant == Backfill {
+        s.grant_besides("--backfill").await?;
+    }
+    if s.env.cluster.shards().len() > 1 {
+        s.grant_besides("--rebalance").await?;
     }
     let scenarios =
         chosen_seeds(default)?.into_iter().map(|seed| Scenario::generate(seed, variant, build, s.lane));

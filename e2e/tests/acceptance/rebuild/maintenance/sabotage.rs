@@ -73,11 +73,7 @@ impl Saboteur {
         let mut pieces = Vec::from_iter(text.split(&self.from_source).map(str::to_owned));
         for after in 1..pieces.len() {
             let filtered = |condition: String| {
-                pieces[after].replacen(
-                    "WHERE _partition_id",
-                    &format!("WHERE {condition} AND _partition_id"),
-                    1,
-                )
+                format!(" {}", pieces[after]).replacen(" WHERE ", &format!(" WHERE {condition} AND "), 1)
             };
             match self.sabotage.harm {
                 Harm::Skip => pieces[after] = filtered(format!("NOT ({VICTIMS})")),

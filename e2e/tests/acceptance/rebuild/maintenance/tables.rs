@@ -31,6 +31,20 @@ pub enum Engine {
     VersionedCollapsing,
 }
 
+/// What the two engines do not say of a backfill or a rebalance.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Shape {
+    Simple,
+    /// The view groups its rows, although the table does not merge the groups.
+    Grouped,
+    /// The view reads its source in both branches of a UNION ALL.
+    Union,
+    /// The view writes through a Distributed table.
+    Forwarded,
+    /// A row is cancelled on another shard than its own, so the rebalance must fail.
+    SplitKey,
+}
+
 const REBUILDS: [(Engine, Engine); 11] = [
     (Plain, Plain),
     (Versioned, Versioned),
@@ -47,6 +61,42 @@ const REBUILDS: [(Engine, Engine); 11] = [
 const BACKFILLS: [(Engine, Engine); 4] =
     [(Plain, Summing), (Plain, Plain), (Plain, Aggregating), (Plain, Versioned)];
 const REBALANCES: [(Engine, Engine); 2] = [(Plain, Plain), (Versioned, Versioned)];
+/// After so many seeds with the pairs above, each of those below has one.
+const COMMON_TURNS: usize = 8;
+const RARER_BACKFILLS: [(Engine, Engine, Shape); 8] = [
+    (Plain, Plain, Shape::Grouped),
+    (Plain, Summing, Shape::Union),
+    (Summing, Summing, Shape::Simple),
+    (Aggregating, Aggregating, Shape::Simple),
+    (Versioned, Versioned, Shape::Simple),
+    (WithTombstones, WithTombstones, Shape::Simple),
+    (Plain, Plain, Shape::Forwarded),
+    (Plain, Summing, Shape::Forwarded),
+];
+const RARER_REBALANCES: [(Engine, Engine, Shape); 8] = [
+    (Aggregating, Aggregating, Shape::Simple),
+    (Summing, Summing, Shape::Simple),
+    (Replacing, Replacing, Shape::Simple),
+    (VersionedCollapsing, VersionedCollapsing, Shape::Simple),
+    (Collapsing, Collapsing, Shape::Simple),
+    (Collapsing, Collapsing, Shape::SplitKey),
+    (Summing, Summing, Shape::Simple),
+    (Replacing, Replacing, Shape::Simple),
+];
+
+impl Variant {
+    /// The old engine, the new one and the shape whose turn this seed is.
+    fn turn(self, seed: u64) -> (Engine, Engine, Shape) {
+        let (common, rarer) = match self {
+            Self::Rebuild => (&REBUILDS[..], &[][..]),
+            Self::Backfill => (&BACKFILLS[..], &RARER_BACKFILLS[..]),
+            Self::Rebalance => (&REBALANCES[..], &RARER_REBALANCES[..]),
+        };
+        let (old, new) = common[seed as usize % common.len()];
+        let turn = seed as usize % (COMMON_TURNS + rarer.len());
+        turn.checked_sub(COMMON_TURNS).map_or((old, new, Shape::Simple), |at| rarer[at])
+    }
+}
 
 impl Engine {
     pub fn sql(self) -> &'static str {
@@ -110,6 +160,7 @@ pub struct Definition {
 #[derive(Debug)]
 pub struct Tables {
     pub variant: Variant,
+    pub shape: Shape,
     /// The table that is copied, which in a backfill is the view's source.
     pub old: Definition,
     pub new: Definition,
@@ -118,22 +169,21 @@ pub struct Tables {
 }
 
 impl Tables {
-    /// The seeds take turns in the pairs of engines.
     pub fn generate(seed: u64, variant: Variant, random: &mut StdRng) -> Self {
-        let pairs = match variant {
-            Variant::Rebuild => &REBUILDS[..],
-            Variant::Backfill => &BACKFILLS,
-            Variant::Rebalance => &REBALANCES,
-        };
-        let (old, new) = pairs[seed as usize % pairs.len()];
+        let (old, new, shape) = variant.turn(seed);
         let has_ttl = variant != Variant::Backfill && random.random_bool(0.3);
         let has_block_columns = random.random_bool(0.5);
-        let may_change_identity = variant != Variant::Rebalance || old == Plain;
+        let may_change_identity = variant == Variant::Rebuild || old == Plain;
         let old_partition = if random.random_bool(0.8) { "toYYYYMM(day)" } else { "tuple()" };
         let other_partition = *["account % 2", "toYear(day)"].choose(random).unwrap();
         let new_partition =
             if may_change_identity && random.random_bool(0.35) { other_partition } else { old_partition };
-        let old_order = if may_change_identity && random.random_bool(0.3) { "id" } else { "id, account" };
+        let old_order = match variant {
+            // The view may group only by keys of its source.
+            Variant::Backfill if old != Plain => "id, account, day, expires",
+            _ if may_change_identity && random.random_bool(0.3) => "id",
+            _ => "id, account",
+        };
         let define = |engine, partition, order| {
             let ttl = if has_ttl { " TTL expires" } else { "" };
             let mut keys =
@@ -149,7 +199,7 @@ impl Tables {
         let new_order =
             if variant == Variant::Backfill { "account, id, day, expires" } else { "account, id" };
         let (old, new) = (define(old, old_partition, old_order), define(new, new_partition, new_order));
-        Self { variant, old, new, has_ttl, has_block_columns }
+        Self { variant, shape, old, new, has_ttl, has_block_columns }
     }
 
     /// What the name of the copied table has after that of the target.
@@ -157,21 +207,34 @@ impl Tables {
         if self.variant == Variant::Backfill { "_raw" } else { "" }
     }
 
+    /// A backfill leaves a Replacing source out of its comparison.
+    pub fn has_compared_source(&self) -> bool {
+        !(self.variant == Variant::Backfill && self.old.engine.replaces())
+    }
+
     pub fn source(&self) -> String {
         format!("{{table}}{}", self.source_suffix())
     }
 
-    /// The query of a backfill's view.
-    pub fn view(&self) -> String {
-        let values = match self.new.engine {
-            Summing => "sum(amount) AS amount",
-            Aggregating => "sum(amount) AS amount, uniqExactState(revision) AS users",
+    /// The query of a backfill's view, over these rows.
+    pub fn view(&self, source: &str) -> String {
+        let is_grouped = self.new.engine.sums() || self.shape == Shape::Grouped;
+        let values = match (self.old.engine, self.new.engine) {
+            (Aggregating, _) => "sum(amount) AS amount, uniqExactMergeState(users) AS users",
+            (_, Aggregating) => "sum(amount) AS amount, uniqExactState(revision) AS users",
+            _ if is_grouped => "sum(amount) AS amount",
             _ => "amount, revision, gone, sign, note",
         };
-        let groups = if self.new.engine.sums() { " GROUP BY id, account, day, expires" } else { "" };
-        format!(
-            "SELECT id, account, day, expires, {values} FROM {{table}}_raw WHERE id % {EXPIRED} != 0{groups}"
-        )
+        let keys = "id, account, day, expires";
+        let rows = match self.shape {
+            Shape::Union => &format!(
+                "(SELECT {keys}, amount FROM {source} \
+                 UNION ALL SELECT {keys}, toInt64(revision) AS amount FROM {source} WHERE id % 2 = 0)"
+            ),
+            _ => source,
+        };
+        let groups = if is_grouped { &format!(" GROUP BY {keys}") } else { "" };
+        format!("SELECT {keys}, {values} FROM {rows} WHERE id % {EXPIRED} != 0{groups}")
     }
 
     /// Creates the tables, with these rows in the first shard. A backfill's view has not seen them.
@@ -186,17 +249,31 @@ impl Tables {
         for rows in inserts {
             trial.sql(&format!("INSERT INTO {} {rows}", self.source())).await?;
         }
-        let inlet = match self.variant {
-            Variant::Rebuild => return Ok(()),
-            Variant::Backfill => {
-                create("", &self.new).await?;
-                format!("MATERIALIZED VIEW {{table}}_view TO {{table}} AS {}", self.view())
-            }
-            Variant::Rebalance => format!(
-                "TABLE {{table}}_all AS {{table}} ENGINE = Distributed(main, {{db}}, {}, id)",
-                trial.target
+        if self.variant == Variant::Backfill {
+            create("", &self.new).await?;
+        }
+        if self.variant == Variant::Rebalance || self.shape == Shape::Forwarded {
+            let engine = format!("Distributed(main, {{db}}, {}, id)", trial.target);
+            trial
+                .sql_everywhere(&format!("CREATE TABLE {{table}}_all AS {{table}} ENGINE = {engine}"))
+                .await?;
+        }
+        if self.variant == Variant::Backfill {
+            let to = if self.shape == Shape::Forwarded { "{table}_all" } else { "{table}" };
+            let query = self.view(&self.source());
+            trial
+                .sql_everywhere(&format!("CREATE MATERIALIZED VIEW {{table}}_view TO {to} AS {query}"))
+                .await?;
+        }
+        let last = match self.shape {
+            // Only a flush empties the first server's queue.
+            Shape::Forwarded => "SYSTEM STOP DISTRIBUTED SENDS {table}_all",
+            Shape::SplitKey => &format!(
+                "INSERT INTO {{table}}_all SETTINGS distributed_foreground_insert = 1 {}",
+                self.old.engine.rows(&[(1, 1, -1)])
             ),
+            _ => return Ok(()),
         };
-        trial.sql_everywhere(&format!("CREATE {inlet}")).await
+        trial.sql(last).await.map(drop)
     }
 }

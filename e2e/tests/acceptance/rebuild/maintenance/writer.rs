@@ -1,6 +1,6 @@
 //! A client that adds and updates rows, on each server in turn.
 
-use super::tables::{MONTHS, Tables, Variant};
+use super::tables::{Engine, MONTHS, Tables, Variant};
 use crate::rebuild::trial::Trial;
 use publication_e2e::{Error, Result};
 use rand::rngs::StdRng;
@@ -62,8 +62,8 @@ impl<'a> Writer<'a> {
             }
             let month = random.random_range(0..busy_months);
             let new = [0, 1].map(|at| FIRST_IDS + (2 * number + at) * MONTHS + month);
-            let (&id, &revision) =
-                revisions.iter().filter(|(id, _)| *id % MONTHS == month).choose(&mut random).unwrap();
+            let older = revisions.iter().filter(|(id, _)| *id % MONTHS == month && self.may_update(**id));
+            let (&id, &revision) = older.choose(&mut random).unwrap();
             let mut rows = Vec::from(new.map(|id| (id, 1, 1)));
             // A cancelled id never returns, so its signs add up to -1, 0 or 1 whichever parts are dropped.
             let collapses = self.tables.old.engine.collapses();
@@ -87,6 +87,14 @@ impl<'a> Writer<'a> {
             let _ = tokio::time::timeout(PACE, self.hurry.notified()).await;
         }
         std::future::pending().await
+    }
+
+    /// A rebalance refuses a Collapsing key with rows on two shards, and the first ids are all on the first shard.
+    fn may_update(&self, id: u64) -> bool {
+        let shards = self.trial.stage.env.cluster.shards().len() as u64;
+        let is_misplaced =
+            self.tables.variant == Variant::Rebalance && id < FIRST_IDS && !id.is_multiple_of(shards);
+        !(is_misplaced && self.tables.old.engine == Engine::Collapsing)
     }
 
     async fn insert(&self, number: u64, rows: &[(u64, u64, i8)]) -> Result<()> {
