@@ -53,7 +53,8 @@ pub(crate) fn void(groups: &mut [Group], method: &Method, partitions: &Partition
 pub(crate) fn set_checkpoint(groups: &mut [Group]) {
     for group in groups {
         let candidate_ends = group.proved.as_ref().map(|it| it.ends.clone()).unwrap_or_default();
-        group.checkpoint = Some(Checkpoint { copied: group.copied.clone(), candidate_ends });
+        group.checkpoint =
+            Some(Checkpoint { copied: group.copied.clone(), candidate_ends, ledger: group.ledger.clone() });
     }
 }
 
@@ -99,9 +100,10 @@ pub(crate) fn undo_lost_slices(groups: &mut [Group], method: &Method, tables: &[
 }
 
 fn return_to_checkpoint(group: &mut Group) {
-    let Some(Checkpoint { copied, candidate_ends }) = group.checkpoint.take() else { return };
+    let Some(Checkpoint { copied, candidate_ends, ledger }) = group.checkpoint.take() else { return };
     group.sliced = None;
     group.copied = copied;
+    group.ledger = ledger;
     let proved = group.proved.get_or_insert_default();
     proved.ends = candidate_ends;
     proved.is_deleting = true;

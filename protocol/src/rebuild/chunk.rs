@@ -20,6 +20,19 @@ pub struct Chunk {
     pub ranges: Ranges,
     /// Only these rows of the ranges.
     pub slice: Option<Slice>,
+    /// Y-14: a row that has to move is left out if its right shard has the same key and version in one of these parts.
+    pub rivals: Option<Across>,
+}
+
+/// The target's parts on all shards, for a query that runs on one of them.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Across {
+    pub cluster: String,
+    /// The `_shard_num` of the server that runs the query.
+    pub shard: u64,
+    /// The block at which each partition ends, by `_shard_num`.
+    pub ends: BTreeMap<u64, Ends>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -56,6 +69,8 @@ pub(crate) struct Limit {
     pub(crate) read: Size,
     /// What it is expected to write.
     pub(crate) written: Size,
+    /// No part is sliced, however large it is.
+    pub(crate) whole_parts: bool,
 }
 
 impl Limit {
@@ -74,7 +89,7 @@ impl Chunk {
     /// Everything between the watermarks and `goal`.
     pub(crate) fn all(group: &Group, goal: &Ends) -> Self {
         let ranges = goal.iter().map(|(id, end)| (id.clone(), group.watermark(id).end..*end));
-        Self { ranges: ranges.filter(|(_, range)| !range.is_empty()).collect(), slice: None }
+        Self { ranges: ranges.filter(|(_, range)| !range.is_empty()).collect(), ..Self::default() }
     }
 
     /// The first rows of that: whole parts, or one slice of a part that is too large.
@@ -102,7 +117,7 @@ impl Chunk {
                 if load > FULL && may_end_here && !chunk.ranges.is_empty() {
                     return Some(chunk);
                 }
-                if part.rows > rows_max && unit != Unit::Partition {
+                if part.rows > rows_max && unit != Unit::Partition && !limit.whole_parts {
                     return Some(Self::slice(part, blocks, 0, rows_max));
                 }
                 chunk.ranges.insert(id.clone(), blocks);
@@ -113,7 +128,7 @@ impl Chunk {
 
     fn slice(part: &Part, blocks: Range<u64>, offset: u64, rows: u64) -> Self {
         let slice = Slice { part: part.clone(), offsets: offset..part.rows.min(offset.saturating_add(rows)) };
-        Self { ranges: [(part.partition.clone(), blocks)].into(), slice: Some(slice) }
+        Self { ranges: [(part.partition.clone(), blocks)].into(), slice: Some(slice), rivals: None }
     }
 
     pub(crate) fn parts<'a>(&'a self, source: &'a Parts) -> impl Iterator<Item = &'a Part> {
@@ -235,7 +250,7 @@ mod tests {
                     &source,
                     &source.ends,
                     Unit::Block,
-                    Limit { read: size, written: size },
+                    Limit { read: size, written: size, whole_parts: false },
                 );
                 chunk.unwrap().commit(&mut group, &source, &source);
             }

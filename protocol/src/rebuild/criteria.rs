@@ -1,6 +1,6 @@
 //! Y-15: what is compared between the two tables. They are at different points of their merges, so that is only what no merge changes.
 
-use super::backfill::plain_function;
+use super::aggregates::{adds_up, is_state, named_by, over_rows, plain};
 use super::mapping::Mapping;
 use super::side::{Column, Expiry, Family, Side};
 use crate::observation::rebuild::Both;
@@ -106,21 +106,13 @@ impl Criteria {
 
     /// The results of a view are compared with what the proofs have read, so only what adds up over the candidate's parts counts.
     pub(super) fn of_view(source: &Side, new: &Side) -> Self {
-        let identity = unsorted_identity(new);
-        // Otherwise a merge moves a sum to another hour of expiry.
-        let expires_together = new
-            .expiry
-            .iter()
-            .flat_map(|it| [&it.at, &it.condition])
-            .all(|it| new.follows_from(it, &identity));
-        let mut sums = Aggregate::all(new);
-        sums.retain(|it| it.adds_up && it.error == 0 && expires_together);
+        let sums = Aggregate::lasting_sums(new);
         let needs_the_log = new.merges_rows() && sums.is_empty();
         let content = if new.merges_rows() { Content::Aggregates(sums) } else { Content::Row };
         let left_out = if needs_the_log { new.stored_columns() } else { content.left_out(new, |_| true) };
         Self {
             expiry: Both { old: source.expiry.clone(), new: new.expiry.clone() },
-            identity: Both { old: Vec::new(), new: identity },
+            identity: Both { old: source, new }.map(unsorted_identity),
             columns_left_out: left_out.iter().map(|it| it.name.clone()).collect(),
             needs_the_log,
             content,
@@ -148,23 +140,28 @@ impl Aggregate {
         table.columns.iter().filter(|it| table.combines(it)).filter_map(Self::of).collect()
     }
 
+    /// The columns whose totals over all parts no merge changes.
+    pub(super) fn lasting_sums(table: &Side) -> Vec<Self> {
+        let identity = unsorted_identity(table);
+        // Otherwise a merge moves a sum to another hour of expiry.
+        let expires_together = table
+            .expiry
+            .iter()
+            .flat_map(|it| [&it.at, &it.condition])
+            .all(|it| table.follows_from(it, &identity));
+        Self::all(table).into_iter().filter(|it| it.adds_up && it.error == 0 && expires_together).collect()
+    }
+
     fn of(column: &Column) -> Option<Self> {
-        let data_type = Type::parse(&column.data_type);
-        let is_state = data_type.name == "AggregateFunction";
-        let is_number = matches!(data_type.kind(), Kind::Integer | Kind::Float | Kind::Decimal);
-        let name = match &data_type.aggregate {
-            Some(function) => function.as_str(),
-            None if is_state => data_type.arguments.first()?,
-            None if is_number => "sumWithOverflow",
-            None => return None,
-        };
-        let plain = plain_function(name);
-        let adds_up = ["sum", "sumwithoverflow", "count"].contains(&plain.as_str());
+        let is_number =
+            matches!(Type::parse(&column.data_type).kind(), Kind::Integer | Kind::Float | Kind::Decimal);
+        let name = named_by(column).or(is_number.then(|| "sumWithOverflow".to_owned()))?;
+        let (plain, adds_up) = (plain(&name), adds_up(&name));
         let rounds = plain == "avg" || (adds_up && plain != "count");
         (adds_up || rounds || UNORDERED.contains(&plain.as_str())).then(|| Self {
             column: column.clone(),
-            function: if is_state { format!("{name}Merge") } else { name.to_owned() },
-            is_state,
+            function: over_rows(column, &name),
+            is_state: is_state(column),
             adds_up,
             error: if rounds { rounding_error(column) } else { 0 },
         })

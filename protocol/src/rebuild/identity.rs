@@ -8,7 +8,8 @@ use super::method::Method;
 use super::side::{Column, Family, Side};
 use crate::observation::rebuild::Both;
 use crate::sql::data_type::type_holds;
-use crate::sql::quoting::identifier;
+use crate::sql::parse::TableName;
+use crate::sql::quoting::{identifier, literal};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
@@ -26,6 +27,8 @@ pub enum Scan {
     Joined { identity: Both<Vec<String>> },
     /// Such rows differ, and both have the highest version.
     Tied { identity: Both<Vec<String>>, version: String },
+    /// Y-14: the sums of such rows together exceed the type of one of these columns.
+    Overflows { identity: Both<Vec<String>>, sums: Vec<String> },
     /// A row that the target shows would be a tombstone.
     Hidden { tombstone: String },
     /// Rows with one old key differ in an element of the new keys, so that one no longer replaces the other.
@@ -48,8 +51,21 @@ impl Scan {
             Self::Unordered { .. } => format!(
                 "a view gives different rows with the same key and version, and the order of their inserts is unknown; use a version that tells them apart, or {accept}"
             ),
+            Self::Joined { .. } if method.variant.crosses_shards() && mapping.new.sign().is_some() => format!(
+                "several shards have rows with the same key, and their order is unknown; stop updating old keys until the switch, DELETE these and insert their last state again{}",
+                split_keys(method, None)
+            ),
+            Self::Joined { .. } if method.variant.crosses_shards() && mapping.new.family != Family::Replacing => format!(
+                "rows with the same key differ in {}, and on one shard a merge keeps only one value; add that to the sorting key first, or {accept}",
+                mapping.new.arbitrary_columns().unwrap_or_default().join(" or ")
+            ),
             Self::Joined { .. } if method.variant.crosses_shards() => format!(
-                "several shards have rows with the same key; to keep the highest version of each, {accept}"
+                "several shards have rows with the same key; to keep the highest version, and of equal ones the row that is on its right shard, {accept}{}",
+                split_keys(method, None)
+            ),
+            Self::Tied { .. } if method.variant.crosses_shards() => format!(
+                "shards have different rows with the same key and version, and nothing says which is newer; DELETE the older one{}",
+                split_keys(method, mapping.new.version().or(mapping.new.sign()))
             ),
             Self::Joined { .. } if mapping.new.sign().is_some() => {
                 "rows with different old keys would cancel each other, also with Deduplication; keep every column of the old keys".to_owned()
@@ -59,6 +75,10 @@ impl Scan {
             ),
             Self::Joined { .. } => format!("some rows have the same sorting key; change the key, or {accept}"),
             Self::Tied { .. } => "different rows have the same key and version; add a version column that tells them apart".to_owned(),
+            Self::Overflows { sums, .. } => format!(
+                "a key's sum over all shards does not fit the type of {}; widen that to 64 bits first",
+                columns_in(mapping, sums)
+            ),
             Self::Hidden { .. } => format!("the new is_deleted column would hide rows that the target shows; if that is meant, {accept}"),
             Self::Split { element, .. } => format!(
                 "rows with the same old key differ in {}, so an update or a tombstone would miss its row; leave that out of the new keys",
@@ -72,6 +92,19 @@ impl Scan {
         };
         Rule::Y11.blocks(ErrorCode::RowCountMismatch, format!("candidate: on {server}, {why}"))
     }
+}
+
+/// Y-14: the end of a message, with the query for the keys that have rows on several shards.
+fn split_keys(method: &Method, version: Option<&String>) -> String {
+    let TableName { database, table } = &method.mapping.old.name;
+    let key = method.criteria.identity.old.iter().cloned().chain(version.map(|it| method.mapping.on_old(it)));
+    format!(
+        ". This lists the keys: SELECT ({}) AS split_key, groupUniqArray(_shard_num) AS on_shards FROM cluster({}, {}, {}) GROUP BY split_key HAVING length(on_shards) > 1",
+        Vec::from_iter(key).join(", "),
+        literal(method.variant.rebalance().map_or("", |it| &it.cluster)),
+        literal(database),
+        literal(table),
+    )
 }
 
 fn columns_in<'a>(mapping: &Mapping, expressions: impl IntoIterator<Item = &'a String>) -> String {

@@ -109,9 +109,9 @@ impl Mapping {
         self.on_old_within(expression, &self.new.columns)
     }
 
-    /// Every value that the candidate stores for a row of the target, defaults included.
-    pub fn stored_values(&self) -> Vec<String> {
-        let stored = self.new.columns.iter().filter(|it| it.is_stored());
+    /// Every value that the candidate stores for a row of the target, defaults included, but for these columns.
+    pub fn stored_values(&self, left_out: &[String]) -> Vec<String> {
+        let stored = self.new.columns.iter().filter(|it| it.is_stored() && !left_out.contains(&it.name));
         stored.map(|it| self.on_old(&identifier(&it.name))).collect()
     }
 

@@ -1,5 +1,6 @@
 //! Y-2, Y-5: how the rows of one table are copied into another, or why that cannot be exact.
 
+use super::backfill::source::Merged;
 use super::backfill::{Feed, Recomputation};
 use super::criteria::Criteria;
 use super::expression::reads;
@@ -30,6 +31,16 @@ pub enum Unit {
     Part,
     /// The candidate would not merge the rows as the target does, so the copy reads them with FINAL.
     Partition,
+}
+
+impl Unit {
+    pub(super) fn of(source: &Side) -> Self {
+        match source.family {
+            Family::Plain => Self::Block,
+            Family::Replacing if keeps_newest_row(source) => Self::Block,
+            _ => Self::Part,
+        }
+    }
 }
 
 /// What a TableRebuild says about the rows.
@@ -91,12 +102,7 @@ impl Method {
         let identities = Identities::of(&mapping, terms.deduplicates);
         let split_scans = identities.split_scans();
         let unfilled = unfilled(&mapping).map(|it| format!("an update can miss its row if it {it}"));
-        let unit = match mapping.old.family {
-            _ if split_scans.is_none() => Unit::Partition,
-            Family::Plain => Unit::Block,
-            Family::Replacing if keeps_newest_row(&mapping.old) => Unit::Block,
-            _ => Unit::Part,
-        };
+        let unit = if split_scans.is_none() { Unit::Partition } else { Unit::of(&mapping.old) };
         Ok(Self {
             scans: [split_scans.unwrap_or_default(), identities.join_scans()].concat(),
             old_partition: old_partition(&mapping).filter(|_| !identities.may_join_partitions()),
@@ -161,6 +167,9 @@ impl Method {
 
     /// Whether the candidate must get the rows in the order of their inserts, because its merges prefer the first or the last.
     pub fn is_ordered(&self) -> bool {
+        if self.feed.is_some() {
+            return self.mirrors();
+        }
         let new = &self.mapping.new;
         let is_summed = |it: &Column| new.combines(it) && !it.data_type.contains("AggregateFunction(");
         let is_key = |it: &Column| new.follows_from(&identifier(&it.name), &new.identity());
@@ -169,6 +178,23 @@ impl Method {
             && new.merges_rows()
             && self.unit != Unit::Partition
             && new.columns.iter().any(needs_order)
+    }
+
+    /// Whether it feeds a view whose target replaces the same rows as its source.
+    pub fn mirrors(&self) -> bool {
+        self.feed.as_ref().is_some_and(|it| it.merged == Merged::Mirrored)
+    }
+
+    /// Whether it feeds a view from a source that no sum can be compared with, because merges change them all.
+    pub(crate) fn has_uncompared_source(&self) -> bool {
+        self.feed.as_ref().is_some_and(|it| matches!(it.merged, Merged::Mirrored | Merged::Otherwise))
+    }
+
+    /// Y-14: whether a row gives way to one with the same key and version that is on its right shard already.
+    pub fn prefers_placed_rows(&self) -> bool {
+        self.variant.crosses_shards()
+            && self.mapping.old.family == Family::Replacing
+            && self.criteria.regroups
     }
 
     /// As SQL over a row of the target.

@@ -1,6 +1,7 @@
 //! Y: the decisions of a rebuild that need no port: how the rows are copied and compared, who writes, and what is left.
 #![allow(missing_docs)]
 
+mod aggregates;
 pub(crate) mod backfill;
 pub(crate) mod changes;
 pub(crate) mod chunk;
@@ -17,6 +18,7 @@ pub(crate) mod side;
 pub(crate) mod sources;
 pub(crate) mod storage;
 pub(crate) mod tails;
+pub(crate) mod workload;
 pub(crate) mod writers;
 
 /// What a rebuild refuses unless its spec accepts it.
@@ -34,4 +36,6 @@ pub enum Risk {
     LostHistory,
     /// While the shards of a rebalance switch, a query can count moved rows twice or not at all.
     MixedReads,
+    /// A view's totals depend on how rows are split into inserts, and a backfill splits them differently.
+    OtherBatches,
 }

@@ -1,9 +1,10 @@
 //! Y-14: a rebalance sends each row to the shard that a Distributed table selects.
 
+use super::criteria::Criteria;
 use super::expression::{objection, reads};
 use super::identity::Scan;
 use super::method::{Method, Unit};
-use super::side::{Family, Side, Structure};
+use super::side::{Column, Family, Side, Structure};
 use super::storage::Storage;
 use crate::admission::activity::{ActivityAnswer, Inlets};
 use crate::admission::distribution::{Layout, LayoutAnswer};
@@ -11,9 +12,11 @@ use crate::observation::inventory::Inventory;
 use crate::observation::rebuild::Both;
 use crate::rebuild::chunk::scaled;
 use crate::record::rebuild::Variant;
+use crate::sql::data_type::Type;
 use crate::sql::distributed::Distributed;
 use crate::sql::parentheses::without_redundant;
 use crate::sql::parse::{TableName, Token, render};
+use crate::sql::quoting::identifier;
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -26,7 +29,7 @@ use std::ops::Range;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Sharding {
     pub cluster: String,
-    /// None for a random key. A hash of the row takes its place, so that the proof can tell each row's shard.
+    /// None for a random key. A hash of the row, or of its keys if rows merge, takes its place, so that the proof can tell each row's shard.
     pub key: Option<String>,
     /// In the order of the shards.
     pub weights: Vec<u64>,
@@ -40,32 +43,30 @@ pub(crate) fn refused(distributed: &TableName, why: impl std::fmt::Display) -> F
 }
 
 impl Sharding {
-    /// A writer may use any server, so all must select the same shard.
+    /// A writer may use any server, so all must select the same shard. An error continues "the table …".
     pub(crate) fn of(
         distributed: &TableName,
         target: &TableName,
         inventory: &Inventory,
         layouts: &LayoutAnswer,
-    ) -> Result<Self, Finding> {
+    ) -> Result<Self, String> {
         let mut found = BTreeSet::new();
         let mut shards = BTreeMap::new();
         for member in &inventory.members {
             let layout = layouts.members.get(&member.server_uuid).cloned().unwrap_or_default();
             let key = key_on(&layout, distributed, target, &inventory.cluster).map_err(|why| {
                 let remedy = "every server needs a Distributed table with a sharding key over the target";
-                refused(distributed, format!("{why} on {}; {remedy}", inventory.name_of(member)))
+                format!("{why} on {}; {remedy}", inventory.name_of(member))
             })?;
             found.insert((key, Vec::from_iter(layout.weights.values().copied().map(u64::from))));
             shards.insert(member.server_uuid.clone(), layout.weights.range(..member.shard).count());
         }
-        let (key, weights) = found.pop_first().filter(|_| found.is_empty()).ok_or_else(|| {
-            refused(distributed, "has different sharding keys or weights on the servers; make them equal")
-        })?;
-        if weights.len() < 2 || weights.iter().all(|it| *it == 0) {
-            return Err(refused(
-                distributed,
-                "has only one shard, or none with a weight; add the shard first",
-            ));
+        let (key, weights) = found
+            .pop_first()
+            .filter(|_| found.is_empty())
+            .ok_or("has different sharding keys or weights on the servers; make them equal")?;
+        if weights.iter().all(|it| *it == 0) {
+            return Err("has no shard with a weight; give one a weight".into());
         }
         Ok(Self { cluster: inventory.cluster.clone(), key, weights, shards })
     }
@@ -106,18 +107,26 @@ impl Sharding {
         }
     }
 
-    /// Why these tables cannot be rebalanced. `forwarded` describes the Distributed table.
-    pub(crate) fn objection(&self, method: &Method, forwarded: &Structure, groups: usize) -> Option<String> {
-        let mapping = &method.mapping;
+    /// Why no statement can send rows as the Distributed table with these columns does, to a table with so many replica groups.
+    pub(crate) fn routing_objection(&self, forwarded: &Structure, groups: usize) -> Option<String> {
         if groups != self.weights.len() {
             return Some(
                 "is over a table that is not replicated shard by shard; give each shard its own Keeper path"
                     .into(),
             );
         }
-        let key = self.key.as_deref().unwrap_or("0");
-        if let Some(why) = objection(key, &forwarded.columns) {
-            return Some(format!("has an unusable sharding key: {why}; choose another key"));
+        let why = objection(self.key.as_deref()?, &forwarded.columns)?;
+        Some(format!("has an unusable sharding key: {why}; choose another key"))
+    }
+
+    /// Why these tables cannot be rebalanced. `forwarded` describes the Distributed table.
+    pub(crate) fn objection(&self, method: &Method, forwarded: &Structure, groups: usize) -> Option<String> {
+        let (mapping, key) = (&method.mapping, self.key.as_deref().unwrap_or("0"));
+        if self.weights.len() < 2 {
+            return Some("has only one shard; add the shard first".into());
+        }
+        if let Some(why) = self.routing_objection(forwarded, groups) {
+            return Some(why);
         }
         for column in reads(key, &forwarded.columns) {
             let copied =
@@ -129,39 +138,53 @@ impl Sharding {
                 ));
             }
         }
-        let keeps_keys_together =
-            |it: &Side| self.key.is_some() && it.follows_from(key, &with_hashed_columns(it));
-        let why = match (mapping.old.family, mapping.new.version()) {
-            (Family::Plain, _) if !mapping.new.merges_rows() => return None,
-            (Family::Replacing, Some(_)) if !method.scans.is_empty() || method.unit == Unit::Partition => {
-                "is over a table whose keys or version would change too; do that in a separate rebuild"
+        let new = &mapping.new;
+        let keeps_keys_together = match new.family {
+            Family::Plain => true,
+            // Readers add up the rows of all shards and partitions, so later rows of a key may go anywhere.
+            Family::Summing | Family::Aggregating => {
+                new.follows_from(key, &[with_hashed_columns(new), new.identity()].concat())
             }
-            (Family::Replacing, Some(_)) if keeps_keys_together(&mapping.new) => return None,
-            (Family::Replacing, Some(_)) => {
-                "can send the rows of one key to different shards, where they never replace each other; shard by columns of the sorting key"
-            }
-            _ => {
-                "is over an engine that cannot be rebalanced: both tables must be MergeTree, or ReplacingMergeTree with a version; fill a rollup with a backfill"
-            }
+            _ => self.key.is_some() && new.follows_from(key, &with_hashed_columns(new)),
         };
-        Some(why.to_owned())
+        if mapping.old.family != new.family || !method.scans.is_empty() || method.unit == Unit::Partition {
+            return Some("is over a table whose engine, keys or version would change too; do that in a separate rebuild".into());
+        }
+        let why = "can send the rows of one key to different shards, where they never merge; shard by columns of the sorting key";
+        (!keeps_keys_together).then(|| why.to_owned())
     }
 
     /// Y-11 across shards: the shard is part of a row's old identity.
     pub(crate) fn extend(self, method: &mut Method, deduplicates: bool) {
-        let mapping = &method.mapping;
-        if let Some(version) = mapping.new.version().map(|it| mapping.on_old(it)) {
-            let identity = Both { old: vec!["_shard_num".to_owned()], new: mapping.old.identity() };
-            if !deduplicates {
-                let warning = "the rebalance fails if an update has gone to another shard than its row, unless you accept Deduplication";
-                method.warnings.push(warning.to_owned());
+        let (mapping, new) = (&method.mapping, &method.mapping.new);
+        let identity = Both { old: vec!["_shard_num".to_owned()], new: method.criteria.identity.old.clone() };
+        let version = mapping.on_old(new.version().or(new.sign()).map_or("0", |it| it));
+        match (new.family, deduplicates) {
+            (Family::Plain, _) => {}
+            (Family::Summing | Family::Aggregating, _) => {
+                method.criteria = Criteria::of(mapping, true, true);
+                let narrow = new.columns.iter().filter(|it| is_narrow_sum(new, it));
+                let sums = Vec::from_iter(narrow.map(|it| mapping.on_old(&identifier(&it.name))));
+                if !sums.is_empty() {
+                    method.scans.push(Scan::Overflows { identity: identity.clone(), sums });
+                }
+                if let Some(names) = new.arbitrary_columns().filter(|_| !deduplicates) {
+                    let old = names.into_iter().map(|it| mapping.on_old(&identifier(it))).collect();
+                    method.scans.push(Scan::Joined { identity: Both { old, ..identity } });
+                }
             }
-            method.criteria.regroups |= deduplicates;
-            method.scans.push(if deduplicates {
-                Scan::Tied { identity, version }
-            } else {
-                Scan::Joined { identity }
-            });
+            // The rows of a VersionedCollapsingMergeTree cancel each other in any order.
+            (Family::Replacing, true) | (Family::VersionedCollapsing, _) => {
+                method.criteria.regroups = true;
+                method.scans.push(Scan::Tied { identity, version });
+            }
+            (Family::Replacing | Family::Collapsing, _) => {
+                let unless = if new.sign().is_some() { "" } else { ", unless you accept Deduplication" };
+                method.warnings.push(format!(
+                    "the rebalance fails if an update has gone to another shard than its row{unless}"
+                ));
+                method.scans.push(Scan::Joined { identity });
+            }
         }
         method.variant = Variant::Rebalance(self);
     }
@@ -174,7 +197,11 @@ impl Sharding {
             else {
                 continue;
             };
-            let is_alike = deterministic(&key) == self.key;
+            let its = Self { key: deterministic(&key), ..self.clone() };
+            let is_alike = its.key == self.key;
+            if is_alike || !all.sharded.contains_key(&local) {
+                all.sharded.insert(local.clone(), (forwarder.name.clone(), its));
+            }
             if inlets.is_end(&local) && !is_alike {
                 all.misrouting.insert(forwarder.name.clone());
             } else if !inlets.is_end(&local) && is_alike && self.key.is_some() {
@@ -189,6 +216,15 @@ impl Sharding {
 pub(crate) struct Neighbours {
     pub(crate) misrouting: BTreeSet<TableName>,
     pub(crate) alike: BTreeSet<TableName>,
+    /// Every local table that has a Distributed table with a sharding key, with the name and the sharding of that.
+    pub(crate) sharded: BTreeMap<TableName, (TableName, Sharding)>,
+}
+
+/// A reader adds such a column in 64 bits, and a merge in its own type.
+fn is_narrow_sum(table: &Side, column: &Column) -> bool {
+    let name = Type::parse(&column.data_type).name;
+    table.merge_of(column).as_deref() == Some("sum")
+        && ["Int8", "Int16", "Int32"].contains(&name.trim_start_matches('U'))
 }
 
 /// The sorting key, and the columns of which it has a wide hash. Rows whose hashes collide were never meant to replace each other.
@@ -209,6 +245,9 @@ fn key_on(
     cluster: &str,
 ) -> Result<Option<String>, String> {
     let (_, create) = layout.tables.get(&name.table).ok_or("is missing")?;
+    if layout.weights.len() == 1 {
+        return Distributed::any_key_over(create, target, cluster, &layout.macros).map(|_| None);
+    }
     Ok(deterministic(&Distributed::key_over(create, target, cluster, &layout.macros)?))
 }
 

@@ -1,10 +1,12 @@
 //! Y-1, Y-5: what the definition of the target, or of the candidate, says about its rows.
 
+use super::aggregates::{named_by, plain};
 use super::expression::{bare, names, reads};
 use crate::observation::rebuild::Table;
 use crate::sql::data_type::Type;
 use crate::sql::marks::settings;
 use crate::sql::parse::{TableName, Token, parenthesised, render, split_list, table_elements, tokenize};
+use crate::sql::quoting::identifier;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
@@ -210,11 +212,32 @@ impl Side {
             ["Int", "UInt", "Float", "BFloat", "Decimal", "Bool"].iter().any(|it| number.starts_with(it));
         let is_listed = self.arguments.first().is_none_or(|list| names(list).contains(&column.name));
         let is_combined = match self.family {
-            Family::Summing => column.name.contains("Map.") || (is_listed && (is_number || is_state)),
+            Family::Summing => self.is_in_summed_map(column) || (is_listed && (is_number || is_state)),
             Family::Aggregating => is_state,
             _ => false,
         };
         is_combined && column.is_stored() && !self.has_in_keys(column)
+    }
+
+    /// A SummingMergeTree adds up a Nested column whose name ends in Map, unless one of its columns is in the keys.
+    fn is_in_summed_map(&self, column: &Column) -> bool {
+        let Some((map, _)) = column.name.split_once("Map.") else { return false };
+        !self.columns.iter().any(|it| it.name.starts_with(&format!("{map}Map.")) && self.has_in_keys(it))
+    }
+
+    /// The plain name of the function with which merges combine this column's values.
+    pub(super) fn merge_of(&self, column: &Column) -> Option<String> {
+        let own = if self.is_in_summed_map(column) { "sumMap" } else { "sum" };
+        self.combines(column).then(|| plain(named_by(column).as_deref().unwrap_or(own)))
+    }
+
+    /// The columns in which a merge of sums or states keeps the value of any of its rows.
+    pub(crate) fn arbitrary_columns(&self) -> Option<Vec<&str>> {
+        let mut columns = self.stored_columns();
+        columns
+            .retain(|it| !self.combines(it) && !self.follows_from(&identifier(&it.name), &self.identity()));
+        let names = Vec::from_iter(columns.iter().map(|it| it.name.as_str()));
+        (matches!(self.family, Family::Summing | Family::Aggregating) && !names.is_empty()).then_some(names)
     }
 
     /// Whether a merge can leave nothing of its parts.

@@ -42,6 +42,16 @@ impl Distributed {
         wanted_cluster: &str,
         macros: &BTreeMap<String, String>,
     ) -> Result<Vec<Token>, String> {
+        Ok(Self::any_key_over(create_query, target, wanted_cluster, macros)?.ok_or("has no sharding key")?)
+    }
+
+    /// The same for a table that need not have a key.
+    pub(crate) fn any_key_over(
+        create_query: &str,
+        target: &TableName,
+        wanted_cluster: &str,
+        macros: &BTreeMap<String, String>,
+    ) -> Result<Option<Vec<Token>>, String> {
         let Self { cluster, local, key } =
             Self::of_create(create_query).ok_or("is not a Distributed table")?;
         if local != *target {
@@ -52,7 +62,7 @@ impl Distributed {
         if cluster != wanted_cluster {
             return Err(format!("uses the cluster {cluster}, not {wanted_cluster},"));
         }
-        Ok(key.ok_or("has no sharding key")?)
+        Ok(key)
     }
 
     fn of_tokens(tokens: &[Token]) -> Option<Self> {

@@ -282,6 +282,7 @@ fn options_for(error: &ErrorStatus) -> &'static str {
             "\nThe option for spec.maxPauseSeconds is --max-pause."
         }
         Some(Rule::Y9 | Rule::Y11) => ACCEPT,
+        Some(Rule::Y12) if is(ErrorCode::TargetInvalid) => ACCEPT,
         Some(Rule::Y12) if is(ErrorCode::CandidateInvalid) => ACCEPT_OR_KEEP,
         Some(Rule::Y13) => ACCEPT_OR_KEEP,
         Some(Rule::Y14) if is(ErrorCode::DependentsPresent) => ACCEPT,

@@ -13,6 +13,8 @@ const READ_BLOCK_ROWS: u64 = 65_536;
 /// Each block becomes a part in each of its partitions.
 const INSERT_BLOCK_ROWS: u64 = 1 << 20;
 const INSERT_BLOCK_BYTES: u64 = 128 << 20;
+/// A view that gets whole parts spills its groups to disk beyond this size.
+const GROUP_BYTES: u64 = 1 << 30;
 
 /// Fails a query that has a function which is not deterministic. Nothing is stored in the cache, or taken from it.
 pub(super) const DETERMINISTIC: [(&str, &str); 5] = [
@@ -83,6 +85,7 @@ pub(super) fn copying(method: &Method, effort: Effort, server: &ServerUuid) -> S
         ("max_insert_threads", if method.is_ordered() { 1 } else { halved(INSERT_THREADS, effort) }),
         ("min_insert_block_size_rows", halved(INSERT_BLOCK_ROWS, effort)),
         ("min_insert_block_size_bytes", halved(INSERT_BLOCK_BYTES, effort)),
+        ("max_bytes_before_external_group_by", halved(GROUP_BYTES, effort)),
         // The proof needs the rows as they were read.
         ("optimize_on_insert", 0),
         ("insert_deduplicate", 0),

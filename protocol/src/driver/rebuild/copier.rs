@@ -4,12 +4,19 @@ use super::pair::{Pair, sync_all};
 use super::port::RebuildPort;
 use super::run::Run;
 use super::stop::{Step, Stop};
+use crate::admission::inventory;
+use crate::driver::examination::admission_ask;
+use crate::driver::ports::Catalog;
+use crate::observation::inventory::Inventory;
 use crate::observation::parts::{Ends, Parts};
 use crate::observation::rebuild::{Both, Server, Table, TableSnapshot};
 use crate::rebuild::chunk::committed;
+use crate::rebuild::method::{Method, Unit};
 use crate::rebuild::sources::{Source, design, prefix_of};
 use crate::record::rebuild::{Backfilling, Group, Rebuild, Route};
 use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::identity::Names;
 use crate::types::rule::Rule;
 
 /// The first replica of a group, as one snapshot shows it.
@@ -76,6 +83,11 @@ pub(super) fn changed(rule: Rule, what: &str) -> Stop {
     Stop::Fail(rule.blocks(ErrorCode::IdentityDrift, message))
 }
 
+/// Reads which shard each server belongs to. The publication's admission judges `internal_replication`.
+pub(super) async fn members(port: &impl RebuildPort, names: &Names) -> Result<Inventory, Finding> {
+    inventory(&names.cluster, true, &port.catalog().members(&admission_ask(names)).await)
+}
+
 /// Gives each copier the lowest block that an insert has not committed yet, in each partition of its sources.
 pub(super) async fn uncommitted(run: &Run<'_, impl RebuildPort>, copiers: &[Copier<'_>]) -> Step<Vec<Ends>> {
     let mut paths = Vec::new();
@@ -96,15 +108,19 @@ pub(super) async fn uncommitted(run: &Run<'_, impl RebuildPort>, copiers: &[Copi
 }
 
 /// Says for each copier where the sources of the views end, once it has fetched every committed row.
+/// It leaves out the sources that may have tails, because only a pause copies all of those.
 pub(super) async fn ends_of_views(
     run: &Run<'_, impl RebuildPort>,
+    method: &Method,
     copiers: &[Copier<'_>],
 ) -> Step<Vec<Ends>> {
     sync_all(run.port, &run.record, &Vec::from_iter(copiers.iter().map(Copier::pair))).await?;
     let snapshot = run.snapshot().await;
     let of_views = |copier: &Copier<'_>| {
         let ends = committed(&copier.source, &Ends::new());
-        ends.into_iter().filter(|(key, _)| !prefix_of(key).is_empty()).collect()
+        ends.into_iter()
+            .filter(|(key, _)| !prefix_of(key).is_empty() && method.of_partition(key).unit == Unit::Block)
+            .collect()
     };
     Ok(Copier::all(&run.record, &snapshot)?.iter().map(of_views).collect())
 }

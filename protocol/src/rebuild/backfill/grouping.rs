@@ -1,43 +1,34 @@
-//! Y-12: a view groups the rows of one insert, and a backfill those of one chunk. Both give the same table only if the target's
-//! merges finish what the query's aggregates have begun.
+//! Y-12: a view groups the rows of one insert, and a backfill those of one chunk. Both give the same totals only if the target's
+//! merges, or its readers, can finish what the query's aggregates have begun.
 
-use super::query::{Select, called, inside, is_query, name, outer};
+use super::query::{called, find, inside, outer};
+use super::select::{ALIASES_DEEP, Select};
+use crate::rebuild::aggregates::{adds_up, is_aggregate, is_state, named_by, plain};
 use crate::rebuild::expression::{bare, reads};
 use crate::rebuild::side::{Column, Family, Side};
-use crate::sql::data_type::Type;
-use crate::sql::parse::{Token, parenthesised, render, split_list};
+use crate::sql::parse::{Token, render, split_list};
 use std::collections::BTreeSet;
 
-/// In lower case, as all names of functions here.
-const COMBINATORS: [&str; 13] = [
-    "simplestate",
-    "state",
-    "if",
-    "array",
-    "map",
-    "merge",
-    "distinct",
-    "ornull",
-    "ordefault",
-    "foreach",
-    "resample",
-    "argmin",
-    "argmax",
-];
-/// The results of several blocks combine in the same way with and without these.
-const NEUTRAL_COMBINATORS: [&str; 5] = ["simplestate", "state", "if", "ornull", "array"];
 /// Their results do not depend on the order of the rows, unless they add floats.
 const REPEATABLE: [&str; 6] = ["count", "sum", "min", "max", "uniq", "uniqexact"];
 const CONVERSIONS: [&str; 6] = ["assumenotnull", "cast", "toint", "touint", "tofloat", "todecimal"];
-/// An alias may name itself, and then means the source's column.
-const ALIASES_DEEP: usize = 4;
 
-/// The outermost SELECT of a view that groups rows.
+/// What another split of the same rows into inserts does to a column.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Split {
+    /// It has the same values.
+    Same,
+    /// It has other values, and this function gives the same total over them.
+    Total(String),
+    Changed,
+}
+
+/// The aggregates of one SELECT.
 #[derive(Debug)]
 pub(super) struct Grouping<'a> {
-    select: &'a Select<'a>,
+    pub(super) select: &'a Select<'a>,
     /// The server's aggregate functions.
-    aggregates: &'a BTreeSet<String>,
+    pub(super) aggregates: &'a BTreeSet<String>,
 }
 
 /// An expression that is one call.
@@ -48,65 +39,76 @@ struct Call<'a> {
 }
 
 impl<'a> Grouping<'a> {
-    /// None if each row passes the query by itself.
-    pub(super) fn of(
-        chain: &'a [Select<'a>],
-        aggregates: &'a BTreeSet<String>,
-    ) -> Result<Option<Self>, &'static str> {
-        let mut all = chain.iter().map(|select| Self { select, aggregates });
-        let outermost = all.next().filter(Self::groups);
-        if all.any(|it| it.groups()) {
-            return Err("it groups rows in a subquery; move GROUP BY and DISTINCT to the outermost SELECT");
-        }
-        Ok(outermost)
+    pub(super) fn groups(&self) -> bool {
+        let Select { expressions, is_distinct, clauses, .. } = self.select;
+        *is_distinct
+            || find(clauses, "GROUP").is_some()
+            || expressions.iter().any(|it| self.has_aggregate(it, 0))
+            || self.groups_inside()
     }
 
-    fn groups(&self) -> bool {
-        let Select { expressions, is_distinct, has_group_by, .. } = self.select;
-        *is_distinct || *has_group_by || expressions.iter().any(|it| self.has_aggregate(it, 0))
+    fn groups_inside(&self) -> bool {
+        self.select.inner.iter().any(|select| Self { select, ..*self }.groups())
     }
 
-    /// Why this column of the table would depend on the blocks. `output` is the query's column of its name.
-    pub(super) fn objection(&self, table: &Side, column: &Column, output: &Column) -> Option<&'static str> {
-        let data_type = Type::parse(&column.data_type);
-        let merge = data_type.aggregate.as_deref().map_or("sum".to_owned(), plain);
-        let is_state = data_type.name == "AggregateFunction";
-        let Some(expression) = self.aggregate_of(column) else {
-            let adds = table.combines(column) && (is_state || merge.starts_with("sum"));
-            return adds.then_some("is not aggregated, but merges add it up; add it to the sorting key");
+    /// Why the result for a row depends on the other rows of its insert, in more than the last GROUP BY.
+    pub(super) fn relates_rows(&self) -> Option<&'static str> {
+        self.select.relates_rows.or(self.groups_inside().then_some("it groups rows in a subquery"))
+    }
+
+    /// `output` is the query's column of the same name, if it has one.
+    pub(super) fn split(&self, table: &Side, column: &Column, output: Option<&Column>) -> Split {
+        let merge = table.merge_of(column);
+        let Some(output) = output.filter(|it| self.is_aggregated(it)) else {
+            // Merges would add such a value once for each insert.
+            let is_added = merge.is_some_and(|it| is_state(column) || it.starts_with("sum"));
+            let has_value = output.is_some() || !["", "0"].contains(&column.default.as_str());
+            return if self.groups() && is_added && has_value { Split::Changed } else { Split::Same };
+        };
+        let Some(expression) = self.aggregate_of(column).filter(|_| self.relates_rows().is_none()) else {
+            return Split::Changed;
         };
         let call = Call::of(expression);
-        let function = call.as_ref().map_or("", |it| &it.function);
-        if table.has_in_keys(column) {
-            return Some(
-                "is an aggregate in the table's keys, where merges do not finish it; take it out of the keys",
-            );
-        }
-        let fits = if table.family == Family::Replacing {
-            function == "any" || call.as_ref().is_some_and(|it| self.follows_version(table, it))
-        } else if !table.combines(column) {
-            function == "any"
-        } else if is_state {
-            output.data_type.starts_with("AggregateFunction(")
-        } else if merge == "sum" {
-            let is_cut = output.data_type.contains("Float") && !column.data_type.contains("Float");
-            !is_cut && self.is_additive(expression, ALIASES_DEEP)
-        } else {
+        let is_cut = output.data_type.contains("Float") && !column.data_type.contains("Float");
+        let function = match &call {
+            _ if is_state(output) => "state",
+            _ if !is_cut && self.is_additive(expression, ALIASES_DEEP) => "sum",
             // For a block without a matching row, minIf gives 0.
-            let gives_zero = function == "min" && call.as_ref().is_some_and(|it| it.arguments.len() > 1);
-            function == merge && (!gives_zero || output.data_type.contains("Nullable"))
+            Some(it)
+                if it.function == "min"
+                    && it.arguments.len() > 1
+                    && !output.data_type.contains("Nullable") =>
+            {
+                ""
+            }
+            Some(it) if it.function != "sum" => &it.function,
+            _ => "",
         };
-        (!fits).then_some(
-            "is an aggregate that merges do not finish; store its state in an AggregatingMergeTree",
-        )
+        let is_finished = match merge {
+            Some(merge) => function == if is_state(column) { "state" } else { &merge },
+            None if !table.merges_rows() => {
+                ["state", "sum", "min", "max", "any"].contains(&function)
+                    || named_by(column).is_some_and(|it| plain(&it) == function)
+            }
+            None if table.has_in_keys(column) => ["min", "max", "any"].contains(&function),
+            None if table.family == Family::Replacing => {
+                function == "any" || call.as_ref().is_some_and(|it| self.follows_version(table, it))
+            }
+            None => function == "any",
+        };
+        if is_finished { Split::Total(function.to_owned()) } else { Split::Changed }
     }
 
     /// Whether two runs over the same rows give the column the same values.
     pub(super) fn is_repeatable(&self, output: &Column) -> bool {
-        self.aggregate_of(output).is_none_or(|expression| {
-            let is_listed = Call::of(expression).is_some_and(|it| REPEATABLE.contains(&it.function.as_str()));
-            is_listed && !output.data_type.contains("Float")
-        })
+        let is_float = output.data_type.contains("Float");
+        if !self.is_aggregated(output) {
+            return !is_float || self.relates_rows().is_none();
+        }
+        let call = self.aggregate_of(output).and_then(Call::of);
+        !is_float
+            && !self.groups_inside()
+            && call.is_some_and(|it| REPEATABLE.contains(&it.function.as_str()))
     }
 
     /// Whether the query cuts a sum of the source's fractions to a whole number.
@@ -119,35 +121,20 @@ impl<'a> Grouping<'a> {
     }
 
     fn aggregate_of(&self, column: &Column) -> Option<&'a [Token]> {
-        self.select
-            .aliases
-            .get(column.name.as_str())
-            .copied()
-            .filter(|it| self.has_aggregate(it, ALIASES_DEEP))
+        self.select.aliases.get(column.name.as_str()).copied().filter(|_| self.is_aggregated(column))
     }
 
-    fn aliased(&self, token: &Token, depth: usize) -> Option<&'a [Token]> {
-        self.select.aliases.get(name(token).filter(|_| depth > 0)?).copied()
+    fn is_aggregated(&self, output: &Column) -> bool {
+        self.has_aggregate(&[Token::Quoted(output.name.clone())], ALIASES_DEEP + 1)
     }
 
-    fn has_aggregate(&self, mut tokens: &[Token], depth: usize) -> bool {
-        while let [first, rest @ ..] = tokens {
-            let is_found = match called(tokens) {
-                Some(function) => self.is_aggregate(&function.to_lowercase()),
-                None => self.aliased(first, depth).is_some_and(|it| self.has_aggregate(it, depth - 1)),
-            };
-            if is_found {
-                return true;
-            }
-            let subquery = parenthesised(tokens).filter(|it| is_query(it));
-            tokens = &rest[subquery.map_or(0, <[Token]>::len)..];
-        }
-        false
+    fn has_aggregate(&self, tokens: &[Token], depth: usize) -> bool {
+        self.select.reaches(tokens, depth, &|it| self.is_aggregate(it))
     }
 
-    fn is_aggregate(&self, function: &str) -> bool {
-        let mut shorter = COMBINATORS.iter().filter_map(|it| function.strip_suffix(it));
-        self.aggregates.contains(function) || shorter.any(|it| self.is_aggregate(it))
+    /// Whether the tokens begin with the call of an aggregate function.
+    pub(super) fn is_aggregate(&self, tokens: &[Token]) -> bool {
+        called(tokens).is_some_and(|it| is_aggregate(&it.to_lowercase(), self.aggregates))
     }
 
     /// Whether its value for two blocks is the sum of its values for each.
@@ -157,7 +144,7 @@ impl<'a> Grouping<'a> {
             return (at == 0 || is_additive(&tokens[..at])) && is_additive(&tokens[at + 1..]);
         }
         match tokens {
-            [alias] => self.aliased(alias, depth).is_some_and(|it| self.is_additive(it, depth - 1)),
+            [alias] => self.select.aliased(alias, depth).is_some_and(|it| self.is_additive(it, depth - 1)),
             [Token::Number(_), Token::Symbol('*'), rest @ ..]
             | [rest @ .., Token::Symbol('*' | '/'), Token::Number(_)] => is_additive(rest),
             [Token::Symbol('('), ..] => inside(tokens).is_some_and(is_additive),
@@ -166,7 +153,7 @@ impl<'a> Grouping<'a> {
                 let is_or_zero = ["ifnull", "coalesce"].contains(&function.as_str())
                     && matches!(arguments[1..], [[Token::Number(zero)]] if zero == "0");
                 let is_exact = is_or_zero || (call.converts() && !arguments[0].contains(&Token::Symbol('/')));
-                ["count", "sum"].contains(&function.as_str()) || (is_exact && is_additive(arguments[0]))
+                adds_up(function) || (is_exact && is_additive(arguments[0]))
             }),
         }
     }
@@ -190,11 +177,4 @@ impl<'a> Call<'a> {
     fn of(tokens: &'a [Token]) -> Option<Self> {
         Some(Self { function: plain(called(tokens)?), arguments: split_list(inside(&tokens[1..])?) })
     }
-}
-
-/// The name of an aggregate function in lower case, without its neutral combinators.
-pub(in crate::rebuild) fn plain(function: &str) -> String {
-    let function = function.to_lowercase();
-    let shorter = NEUTRAL_COMBINATORS.iter().find_map(|it| function.strip_suffix(it));
-    shorter.map(plain).unwrap_or(function)
 }

@@ -1,11 +1,13 @@
 //! Y-13: what shows that the target knows more than the sources of its views still do.
 
-use super::grouping::plain;
+use super::grouping::Split;
 use crate::observation::rebuild::Both;
+use crate::rebuild::aggregates::{adds_up, is_state, named_by, over_rows, plain};
 use crate::rebuild::changes::Partitions;
-use crate::rebuild::expression::bare;
+use crate::rebuild::expression::{bare, reads};
 use crate::rebuild::identity::Value;
 use crate::rebuild::mapping::Mapping;
+use crate::rebuild::method::Method;
 use crate::rebuild::side::{Column, Expiry, Family};
 use crate::sql::data_type::{Kind, Type};
 use crate::sql::quoting::identifier;
@@ -33,7 +35,7 @@ impl Loss {
 /// How the target is compared with the candidate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct History {
-    /// The target's keys, as far as the candidate keeps them apart.
+    /// The target's keys, as far as the candidate keeps them apart and no view aggregates them.
     pub key: Vec<Value>,
     pub totals: Vec<Total>,
     /// A merge removes a row whose sums are all 0.
@@ -41,7 +43,7 @@ pub struct History {
     /// The TTLs of both tables, over the target's columns.
     pub expiry: Vec<Expiry>,
     pub kept: Partitions,
-    /// The columns that merges combine, and for which no total shows a loss.
+    /// The columns for which no total shows a loss.
     pub(crate) uncompared: Vec<String>,
     /// One of the totals is a sum or a count, which every lost row lowers.
     pub(crate) has_sum: bool,
@@ -56,49 +58,73 @@ pub struct Total {
 }
 
 impl History {
-    pub(super) fn of(mapping: &Mapping, kept: &Partitions) -> Self {
+    pub(super) fn of(mapping: &Mapping, views: &[Method], kept: &Partitions) -> Self {
         let Mapping { old, new, .. } = mapping;
-        let in_both = |old: String| Some(Value { new: mapping.on_new(&old)?, old });
-        let survives_merges = |it: &Value| !new.merges_rows() || new.follows_from(&it.new, &new.identity());
-        let mut totals = Vec::from_iter(new.columns.iter().filter_map(|it| total(mapping, it)));
-        if !new.merges_rows() {
+        let feeds = Vec::from_iter(views.iter().filter_map(|it| it.feed.as_ref()));
+        let relates_rows = feeds.iter().any(|it| it.relates_rows);
+        let counts_rows = !new.merges_rows() && !relates_rows && !feeds.iter().any(|it| it.groups_rows);
+        let (mut totals, mut uncompared, mut has_sum) = (Vec::new(), Vec::new(), false);
+        for column in new.columns.iter().filter(|it| mapping.origin(it).is_some()) {
+            let mut splits = Vec::from_iter(feeds.iter().filter_map(|it| it.splits.get(&column.name)));
+            splits.dedup();
+            let is_version = new.version().and_then(|it| bare(it)).as_ref() == Some(&column.name);
+            let function = match splits[..] {
+                _ if splits.contains(&&Split::Changed) || (relates_rows && !new.has_in_keys(column)) => None,
+                // Without this key, the added history can outweigh a loss.
+                _ if new.has_in_keys(column) && feeds.iter().any(|it| it.stamped.contains(&column.name)) => {
+                    None
+                }
+                _ if is_version => Some("max"),
+                _ if new.combines(column) => Some("sum"),
+                _ if new.merges_rows() || counts_rows => continue,
+                [] if new.follows_from(&identifier(&column.name), &new.identity()) => continue,
+                [Split::Total(function)] => Some(function.as_str()),
+                _ => None,
+            };
+            let function = function.map(|it| named_by(column).unwrap_or_else(|| it.to_owned()));
+            if let Some(total) = function.as_ref().and_then(|it| total(mapping, column, it)) {
+                has_sum |= function.is_some_and(|it| adds_up(&it));
+                totals.push(total);
+            } else {
+                uncompared.push(column.name.clone());
+            }
+        }
+        if counts_rows {
             totals
                 .push(Total { value: Both { old: "count()", new: "count()" }.map(str::to_owned), error: 0 });
         }
+        let in_both = |old: String| Some(Value { new: mapping.on_new(&old)?, old });
+        let is_key = |it: &Value| {
+            (!new.merges_rows() || new.follows_from(&it.new, &new.identity()))
+                && !depends_on_the_split(views, &it.new)
+        };
         let on_old =
             |it: &Expiry| Expiry { at: mapping.on_old(&it.at), condition: mapping.on_old(&it.condition) };
-        let combined =
-            Vec::from_iter(new.columns.iter().filter(|it| new.combines(it) && mapping.origin(it).is_some()));
-        let (compared, uncompared): (Vec<&Column>, Vec<_>) =
-            combined.into_iter().partition(|it| total(mapping, it).is_some());
         Self {
-            uncompared: uncompared.iter().map(|it| it.name.clone()).collect(),
-            has_sum: compared.into_iter().any(adds_up),
-            key: old.identity().into_iter().filter_map(in_both).filter(survives_merges).collect(),
+            key: old.identity().into_iter().filter_map(in_both).filter(is_key).collect(),
             drops_zeros: new.family == Family::Summing && !totals.is_empty(),
-            totals,
             expiry: new.expiry.iter().map(on_old).chain(old.expiry.clone()).collect(),
             kept: kept.clone(),
+            totals,
+            uncompared,
+            has_sum,
         }
     }
 }
 
-fn adds_up(column: &Column) -> bool {
-    let data_type = Type::parse(&column.data_type);
-    let of_state = data_type.arguments.first().filter(|_| data_type.name == "AggregateFunction");
-    of_state.or(data_type.aggregate.as_ref()).is_none_or(|it| ["sum", "count"].contains(&plain(it).as_str()))
+/// Whether an expression over the candidate's columns reads an aggregate of one of these views, or the time of an insert.
+pub(super) fn depends_on_the_split(views: &[Method], expression: &str) -> bool {
+    views.iter().flat_map(Method::feeds).any(|(Method { mapping, .. }, feed)| {
+        reads(&mapping.on_old(expression), &mapping.old.columns)
+            .iter()
+            .any(|it| feed.splits.contains_key(&it.name))
+            || reads(expression, &mapping.new.columns).iter().any(|it| feed.stamped.contains(&it.name))
+    })
 }
 
-fn total(mapping: &Mapping, column: &Column) -> Option<Total> {
-    let (new, origin) = (&mapping.new, mapping.origin(column)?);
-    let is_version = new.version().and_then(|it| bare(it)).as_ref() == Some(&column.name);
-    if !is_version && !new.combines(column) {
-        return None;
-    }
-    let function = Type::parse(&column.data_type).aggregate;
-    let merged =
-        |it: &Column| merged(it, function.as_deref().unwrap_or(if is_version { "max" } else { "sum" }));
-    let value = Value { old: merged(origin)?, new: merged(column)? };
+fn total(mapping: &Mapping, column: &Column, function: &str) -> Option<Total> {
+    let origin = mapping.origin(column)?;
+    let value = Value { old: merged(origin, function)?, new: merged(column, function)? };
     let has = |text: &str| column.data_type.contains(text) || origin.data_type.contains(text);
     let errors =
         [("(uniqExact", 0), ("(uniq", ESTIMATE_ERROR), ("Float64", FLOAT64_ERROR), ("Float", FLOAT32_ERROR)];
@@ -108,18 +134,15 @@ fn total(mapping: &Mapping, column: &Column) -> Option<Total> {
 /// The column over several rows. `function` merges it unless its type names another.
 fn merged(column: &Column, function: &str) -> Option<String> {
     let (name, data_type) = (identifier(&column.name), Type::parse(&column.data_type));
-    let is_state = data_type.name == "AggregateFunction";
-    let function = data_type
+    let function = named_by(column).unwrap_or_else(|| function.to_owned());
+    let kind = data_type
         .arguments
-        .first()
-        .filter(|_| is_state)
-        .or(data_type.aggregate.as_ref())
-        .map_or(function, |it| it);
-    let kind =
-        data_type.arguments.get(1).filter(|_| is_state).map_or(data_type.kind(), |it| Type::parse(it).kind());
+        .get(1)
+        .filter(|_| is_state(column))
+        .map_or(data_type.kind(), |it| Type::parse(it).kind());
     let is_number = matches!(kind, Kind::Integer | Kind::Float | Kind::Decimal | Kind::Date | Kind::DateTime);
-    let value = format!("toFloat64({function}{}({name}))", if is_state { "Merge" } else { "" });
-    match plain(function).as_str() {
+    let value = format!("toFloat64({}({name}))", over_rows(column, &function));
+    match plain(&function).as_str() {
         "count" | "uniq" | "uniqexact" | "uniqcombined" | "uniqcombined64" | "uniqhll12" => Some(value),
         "sum" | "max" if is_number => Some(value),
         "min" if is_number => Some(format!("-{value}")),

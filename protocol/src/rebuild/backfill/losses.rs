@@ -62,8 +62,13 @@ impl Past {
         let longest_life = parts.iter().map(|part| part.expires_seconds.saturating_sub(now_seconds)).max();
         let has_outlived_rows =
             now_seconds.saturating_sub(since) > longest_life.unwrap_or(0).max(SHORTEST_LIFE_SECONDS);
-        // No other background merge rewrites a part by itself.
-        let was_rewritten = recent.any(|part| part.is_merged && part.min_block == part.max_block);
+        // No other background merge rewrites a part by itself. If the engine merges rows, an insert can count as the first merge.
+        let is_plain = replicas.iter().all(|it| it.engine.trim_start_matches("Replicated") == "MergeTree");
+        let was_rewritten = recent.any(|part| {
+            part.is_merged
+                && part.min_block == part.max_block
+                && (is_plain || part.name.split('_').nth(3) != Some("1"))
+        });
         if !expiry.is_empty() && (has_outlived_rows || was_rewritten) {
             return Some(Sign::Ttl);
         }

@@ -1,40 +1,47 @@
 //! Y-12: a backfill copies the rows of the views' sources, each through its view's query.
 
+mod columns;
 mod grouping;
 pub(crate) mod history;
 pub(crate) mod losses;
 pub(crate) mod query;
+mod select;
+pub(crate) mod source;
+#[cfg(test)]
+mod tests;
 
-pub(super) use grouping::plain as plain_function;
-
+use super::Risk;
 use super::changes::Partitions;
 use super::criteria::Criteria;
-use super::expression::reads;
+use super::expression::{bare, reads};
 use super::identity::{Scan, Value};
 use super::mapping::{Inserted, Mapping, Source};
 use super::method::{Method, Unit, check_engines};
+use super::rebalance::Sharding;
 use super::side::{Column, Expiry, Family, Side, Structure};
 use super::sources::prefix;
 use crate::observation::rebuild::Table;
 use crate::record::rebuild::{Route, Variant};
-use crate::sql::data_type::{Kind, Type};
-use crate::sql::parse::{TableName, Token, tokenize};
+use crate::sql::parse::{TableName, tokenize};
 use crate::sql::quoting::{identifier, literal};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
-use grouping::Grouping;
-use history::History;
-use query::{Query, Select};
-use std::collections::BTreeSet;
+use grouping::{Grouping, Split};
+use history::{History, depends_on_the_split};
+use query::Query;
+use select::Select;
+use source::{Merged, Reading};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The query cache calls them not deterministic, but they read only the row, a setting, or a table's present values.
 const STEADY_FUNCTIONS: [&str; 5] = ["arrayjoin", "dict", "joinget", "timezone", "region"];
+const ALSO_UNGUARDED: &str = "With LostHistory, nothing checks for history that only the target has. List such partitions in spec.backfill.keepPartitions.";
 
 /// How a backfill computes the target's rows again.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Recomputation {
-    /// Each of these methods has a feed.
+    /// Each of these methods has a feed. One whose view sends rows to other shards is a rebalance of the view's results.
     pub(crate) views: Vec<Method>,
     pub history: History,
 }
@@ -51,6 +58,14 @@ pub struct Feed {
     /// The stored columns of the source on which its result can depend.
     pub inputs: Vec<Column>,
     pub expiry: Vec<Expiry>,
+    pub merged: Merged,
+    /// The candidate's columns that get the time of the backfill.
+    pub stamped: Vec<String>,
+    /// The candidate's columns whose values depend on how rows are split into inserts.
+    splits: BTreeMap<String, Split>,
+    groups_rows: bool,
+    /// The result for a row depends on the other rows of its insert, so the view gets whole parts.
+    pub(crate) relates_rows: bool,
     /// Selects the results that belong to no kept partition.
     pub is_recomputed: String,
     /// Of the query, and of the defaults that it leaves to the candidate. Only a server knows whether they are deterministic.
@@ -62,6 +77,16 @@ pub struct Feed {
 pub(crate) fn refused(view: &TableName, why: impl std::fmt::Display) -> Finding {
     let message = format!("backfill: {}.{}: {why}", view.database, view.table);
     Rule::Y12.blocks(ErrorCode::TargetInvalid, message)
+}
+
+/// Puts all refusals into one message, which has the code of the first.
+pub(crate) fn all_at_once(mut refusals: Vec<Finding>) -> Result<(), Finding> {
+    let [first, _, ..] = &refusals[..] else { return refusals.pop().map_or(Ok(()), Err) };
+    let each = (1..)
+        .zip(&refusals)
+        .map(|(at, it): (usize, _)| format!(" ({at}) {}", it.message.trim_start_matches("backfill: ")));
+    let message = format!("backfill: there are {} reasons{}", refusals.len(), String::from_iter(each));
+    Err(Finding::block(first.code, first.rule, message).remedied(refusals.iter().find_map(|it| it.remedy)))
 }
 
 /// Before any server runs the query.
@@ -79,6 +104,8 @@ pub(crate) struct View<'a> {
     pub(crate) structure: &'a Structure,
     /// The columns of its query's result.
     pub(crate) output: Vec<Column>,
+    /// The columns and the sharding of the Distributed table through which it writes.
+    pub(crate) through: Option<(&'a [Column], Sharding)>,
     /// As in [`Feed`].
     pub(crate) zones: BTreeSet<String>,
 }
@@ -89,111 +116,219 @@ pub(crate) struct Backfill<'a> {
     pub(crate) kept: &'a Partitions,
     /// The server's aggregate functions, in lower case.
     pub(crate) aggregates: &'a BTreeSet<String>,
-    pub(crate) deduplicates: bool,
+    pub(crate) accepted: &'a BTreeSet<Risk>,
+    pub(crate) refusals: Vec<Finding>,
 }
 
 impl Backfill<'_> {
-    /// `method` copies the target's own rows, which only the kept partitions need.
-    pub(crate) fn extend(&self, method: &mut Method, views: &[View<'_>]) -> Result<(), Finding> {
-        self.check_tables(method)?;
+    /// `method` copies the target's own rows, which only the kept partitions need. It must not be used if there are refusals.
+    pub(crate) fn extend(&mut self, method: &mut Method, views: &[View<'_>]) {
         let mut methods = Vec::new();
         for (at, view) in views.iter().enumerate() {
-            let source = Side::of(view.source, view.structure, ErrorCode::TargetInvalid)?;
-            let own = self.method(view, source, &method.mapping.new, prefix(at));
-            methods.push(own.map_err(|why| refused(&view.route.view, why))?);
+            match self.method(view, &method.mapping.new, prefix(at)) {
+                Ok(own) => methods.push(own),
+                Err(why) => self.refusals.push(why),
+            }
         }
+        // No scan compares the rows of a mirror with those of other views.
+        for (_, feed) in methods.iter().filter(|it| it.mirrors() && views.len() > 1).flat_map(Method::feeds) {
+            let why = "another view may give rows with the same key and version, and the order of their inserts is unknown; give it a table of its own";
+            self.risks(&feed.view, Risk::Deduplication, why);
+        }
+        self.check_tables(method, &methods);
         method.scans.clear();
         let names = Vec::from_iter(views.iter().map(|it| it.route.view.table.as_str())).join(", ");
         method.warnings =
             vec![format!("the table's present values are replaced by what these views give: {names}")];
-        method.warnings.extend(methods.iter().flat_map(|it| it.warnings.clone()).take(1));
-        method.warnings.extend(arbitrary(&method.mapping.new));
-        if views.iter().any(|it| looks_up(it.text)) {
-            method.warnings.push(
-                "a JOIN, a subquery or a dictionary gives today's values, also for old rows".to_owned(),
-            );
+        method.warnings.extend(
+            BTreeSet::from_iter(methods.iter().flat_map(|it| it.warnings.clone())).into_iter().take(8),
+        );
+        method.warnings.extend(method.mapping.new.arbitrary_columns().map(|names| {
+            format!("merges keep any one value of a key's rows in these columns, so the backfill may keep another: {}", names.join(", "))
+        }));
+        if !self.kept.is_empty() {
+            let ids = Vec::from_iter(self.kept.iter().map(String::as_str)).join(",");
+            method
+                .warnings
+                .push(format!("these partitions keep their rows, and get none of the history: {ids}"));
         }
-        let history = History::of(&method.mapping, self.kept);
+        let history = History::of(&method.mapping, &methods, self.kept);
         method.variant = Variant::Backfill(Recomputation { views: methods, history });
-        Ok(())
     }
 
-    fn check_tables(&self, method: &Method) -> Result<(), Finding> {
+    fn check_tables(&mut self, method: &Method, views: &[Method]) {
         let new = &method.mapping.new;
-        let refuse = |why: &str| Err(Rule::Y12.blocks(ErrorCode::CandidateInvalid, why));
+        let mut refuse = |why: &str| self.refusals.push(Rule::Y12.blocks(ErrorCode::CandidateInvalid, why));
         if new.sign().is_some() {
-            return refuse(
+            refuse(
                 "backfill: which rows collapse depends on the order of their inserts, which the source has not kept; use a ReplacingMergeTree with a version",
             );
         }
         let is_last = |it: &&Column| new.combines(it) && it.data_type.contains("(anyLast");
-        if let Some(Column { name, .. }) = new.columns.iter().find(is_last).filter(|_| !self.deduplicates) {
-            return refuse(&format!(
+        if let Some(Column { name, .. }) = new.columns.iter().find(is_last)
+            && !self.accepted.contains(&Risk::Deduplication)
+        {
+            refuse(&format!(
                 "backfill: column {name} keeps the last inserted value, and the source has not kept that order; use argMax, or add Deduplication to spec.accept"
             ));
         }
         if self.kept.is_empty() {
-            return Ok(());
+            return;
         }
         if !method.keeps_partitions() || !method.scans.is_empty() {
-            return refuse(
+            refuse(
                 "backfill.keepPartitions: the candidate has another partition key, or could merge other rows; change the keys in a separate rebuild",
             );
         }
-        check_engines(&method.mapping)
+        if new.partition_key.is_empty() {
+            refuse(
+                "backfill.keepPartitions: the table has no partition key, so it would keep every row and recompute none; keep none, and afterwards copy the rows that you need from the retained table",
+            );
+        }
+        if depends_on_the_split(views, &new.partition_id()) {
+            refuse(
+                "backfill.keepPartitions: the partition key reads an aggregate or the clock, so a row could count in a kept and in a recomputed partition, or in neither; keep none",
+            );
+        }
+        self.refusals.extend(check_engines(&method.mapping).err());
+    }
+
+    /// Refuses the view unless this risk is accepted.
+    fn risks(&mut self, view: &TableName, risk: Risk, why: &str) {
+        if !self.accepted.contains(&risk) {
+            let refusal = refused(view, format!("{why}, or add {risk} to spec.accept"));
+            self.refusals.push(refusal.remedied((risk == Risk::LostHistory).then_some(ALSO_UNGUARDED)));
+        }
     }
 
     /// In its mapping, the query's result takes the place of the old table.
-    fn method(&self, view: &View<'_>, source: Side, new: &Side, prefix: String) -> Result<Method, String> {
-        let tokens = tokenize(view.text).unwrap_or_default();
-        let query = Query::around(view.text, &source.name)?;
-        let chain = Select::chain(&tokens, &source.name)?;
-        let grouping = Grouping::of(&chain, self.aggregates)?;
-        let computed = reads(view.text, &source.columns).into_iter().filter(|it| !it.is_ordinary());
-        let computed = Vec::from_iter(computed.cloned());
-        let expiry = source.expiry.clone();
-        let (criteria, inputs) = (Criteria::of_view(&source, new), inputs(view.text, &source));
-        let rounded =
-            view.output.iter().find(|output| grouping.as_ref().is_some_and(|it| it.rounds(output, &source)));
-        let warnings = Vec::from_iter(rounded.map(|Column { name, .. }| {
-            format!("a view cuts the fraction off each insert's sum in {name}, and the backfill off larger sums, so it can give more")
-        }));
-        let mapping = Mapping {
-            inserted: inserted(&view.output, new, grouping.as_ref())?,
-            old: Side { columns: view.output.clone(), ..source },
-            new: new.clone(),
-        };
-        let unfilled = new.columns.iter().filter(|it| !it.is_alias() && mapping.inserted(&it.name).is_none());
-        let defaults =
-            unfilled.chain(computed.iter().filter(|it| it.is_alias())).map(|it| it.default.as_str());
-        let mut functions = BTreeSet::from_iter(defaults.chain([view.text]).flat_map(query::functions));
-        functions.retain(|it| !STEADY_FUNCTIONS.iter().any(|start| it.to_lowercase().starts_with(start)));
+    fn method(&mut self, view: &View<'_>, new: &Side, prefix: String) -> Result<Method, Finding> {
+        let (name, tokens) = (&view.route.view, tokenize(view.text).unwrap_or_default());
+        let source = &Side::of(view.source, view.structure, ErrorCode::TargetInvalid)?;
+        let select = &Select::of_view(&tokens, &source.name).map_err(|why| refused(name, why))?;
+        let grouping = &Grouping { select, aggregates: self.aggregates };
+        let clock_results = columns::clock_results(&tokens, select);
+        let old = Side { columns: view.output.clone(), ..source.clone() };
+        let inserted = new.columns.iter().filter(|it| !it.is_alias()).filter_map(|column| {
+            let is_repeatable = grouping.is_repeatable(old.column(&column.name)?)
+                && !clock_results.contains(&column.name.as_str());
+            Some(Inserted { column: column.clone(), source: Source::Output { is_repeatable } })
+        });
+        let mapping = Mapping { inserted: inserted.collect(), old, new: new.clone() };
+        let reading = Reading { source, select, grouping, mapping: &mapping };
+        if !reading.is_exact() {
+            let why = format!(
+                "its source {} is a {}MergeTree, which does not keep the inserted rows that this query needs; let it read a table that does",
+                source.name.table, source.family
+            );
+            self.risks(name, Risk::LostHistory, &why);
+        }
+        let computed =
+            Vec::from_iter(reads(view.text, &source.columns).into_iter().filter(|it| !it.is_ordinary()));
+        let splits = new
+            .columns
+            .iter()
+            .map(|it| (it.name.clone(), grouping.split(new, it, mapping.old.column(&it.name))));
         let feed = Feed {
-            view: view.route.view.clone(),
+            view: name.clone(),
             prefix,
-            query,
+            query: Query::around(view.text, &source.name),
             computed: computed.iter().map(|it| identifier(&it.name)).collect(),
-            inputs,
-            expiry,
+            inputs: columns::inputs(view.text, source),
+            expiry: source.expiry.clone(),
+            merged: reading.merged(),
+            stamped: columns::stamped(&mapping, &clock_results).iter().map(|it| it.name.clone()).collect(),
+            splits: splits.filter(|(_, split)| *split != Split::Same).collect(),
+            groups_rows: grouping.groups(),
+            relates_rows: grouping.relates_rows().is_some(),
             is_recomputed: self.is_recomputed(&mapping),
-            functions,
+            functions: functions(view.text, !clock_results.is_empty(), &mapping, &computed),
             zones: view.zones.clone(),
         };
-        let mut scans = Vec::new();
-        if new.family == Family::Replacing && !self.deduplicates {
-            let value = |it: &str| Value { old: mapping.on_old(it), new: it.to_owned() };
-            let key = new.identity().iter().map(|it| value(it)).collect();
-            scans.push(Scan::Unordered { key, version: value(new.version().map_or("0", |it| it)) });
-        }
+        let sharding = view.through.as_ref().map(|(_, it)| it.clone()).filter(|it| it.weights.len() > 1);
+        self.check_columns(view, &mapping, &feed);
+        self.check_the_split(grouping, &mapping, &feed);
         Ok(Method {
+            unit: Unit::of(source),
+            scans: Vec::from_iter(self.check_the_order(&mapping, &feed, sharding.is_some())),
+            criteria: Criteria::of_view(source, new),
+            warnings: warnings(view, &reading, &feed),
+            variant: sharding.map(Variant::Rebalance).unwrap_or_default(),
             mapping,
-            unit: Unit::Block,
-            scans,
-            criteria,
-            warnings,
             feed: Some(feed),
             ..Method::default()
         })
+    }
+
+    fn check_columns(&mut self, view: &View<'_>, mapping: &Mapping, feed: &Feed) {
+        let mut all = columns::objections(mapping);
+        if let Some((forwarded, sharding)) = &view.through {
+            all.extend(columns::forwarding_objection(
+                mapping,
+                forwarded,
+                sharding.key.as_deref().unwrap_or("0"),
+            ));
+        }
+        let is_key = |name: &&String| {
+            mapping
+                .new
+                .column(name)
+                .is_some_and(|it| mapping.new.merges_rows() && mapping.new.has_in_keys(it))
+        };
+        all.extend(feed.stamped.iter().find(is_key).map(|name| {
+            format!("key column {name} comes from now() or the like, so old rows of different times would merge; take it from a column of the source")
+        }));
+        self.refusals.extend(all.into_iter().map(|why| refused(&feed.view, why)));
+    }
+
+    fn check_the_split(&mut self, grouping: &Grouping<'_>, mapping: &Mapping, feed: &Feed) {
+        let new = &mapping.new;
+        // A larger group has an earlier minimum, and all that it has counted expires with that.
+        let in_ttl = Vec::from_iter(
+            new.expiry.iter().map(|it| mapping.on_old(&format!("({}, {})", it.at, it.condition))),
+        )
+        .join(", ");
+        let expires_by = |name: &String| {
+            reads(&in_ttl, &new.columns)
+                .iter()
+                .any(|it| it.name == *name && (!new.merges_rows() || new.has_in_keys(it)))
+        };
+        let changed =
+            feed.splits.iter().filter(|(name, split)| **split == Split::Changed || expires_by(name));
+        let changed = Vec::from_iter(changed.map(|(name, _)| name.as_str())).join(", ");
+        let why = match grouping.relates_rows() {
+            Some(why) => format!(
+                "{why}, so larger batches than your inserts give other totals; do that when you read the target"
+            ),
+            None if changed.is_empty() => return,
+            None => format!(
+                "larger batches than your inserts give other results in column {changed}; store states in an AggregatingMergeTree"
+            ),
+        };
+        self.risks(&feed.view, Risk::OtherBatches, &why);
+    }
+
+    /// Gives the scan that shows whether the order of the inserts decides which row a ReplacingMergeTree keeps.
+    fn check_the_order(&mut self, mapping: &Mapping, feed: &Feed, crosses_shards: bool) -> Option<Scan> {
+        let new = &mapping.new;
+        if new.family != Family::Replacing || self.accepted.contains(&Risk::Deduplication) {
+            return None;
+        }
+        let version = new.version().filter(|it| bare(it).is_none_or(|name| !feed.stamped.contains(&name)));
+        let is_maximum =
+            version.and_then(|it| feed.splits.get(&bare(it)?)) == Some(&Split::Total("max".into()));
+        // The scan reads one shard, and runs the view over all its uncopied rows as one batch.
+        if crosses_shards {
+            let why = "two shards may send rows with one key and version, and the order of their inserts is unknown; let it write to the local table";
+            self.risks(&feed.view, Risk::Deduplication, why);
+        } else if !is_maximum && feed.splits.values().any(|it| *it == Split::Changed) {
+            let why = "the table keeps the last batch of each key, and the order of the inserts is unknown; use an AggregatingMergeTree";
+            self.risks(&feed.view, Risk::Deduplication, why);
+        }
+        let value = |it: &str| Value { old: mapping.on_old(it), new: it.to_owned() };
+        let key = new.identity().iter().map(|it| value(it)).collect();
+        (feed.merged != Merged::Mirrored)
+            .then(|| Scan::Unordered { key, version: value(version.map_or("0", |it| it)) })
     }
 
     fn is_recomputed(&self, mapping: &Mapping) -> String {
@@ -205,88 +340,40 @@ impl Backfill<'_> {
     }
 }
 
-/// The columns that the query names, or all if it reads some without their names.
-fn inputs(text: &str, source: &Side) -> Vec<Column> {
-    let selects_all = |pair: &[Token]| {
-        let begins_an_item = matches!(pair[0], Token::Symbol('(' | ',' | '.'))
-            || pair[0].is_word("SELECT")
-            || pair[0].is_word("DISTINCT");
-        pair[0].is_word("COLUMNS") || (begins_an_item && pair[1] == Token::Symbol('*'))
-    };
-    let named = reads(text, &source.columns);
-    let reads_all = named.iter().any(|it| it.is_alias())
-        || tokenize(&text.replace("count(*)", "")).unwrap_or_default().windows(2).any(selects_all);
-    source.stored_columns().into_iter().filter(|it| reads_all || named.contains(it)).cloned().collect()
+/// The functions that must be deterministic. `stamps` says that the query reads the clock only to store the time.
+fn functions(text: &str, stamps: bool, mapping: &Mapping, computed: &[&Column]) -> BTreeSet<String> {
+    let mut all = query::functions(text);
+    all.retain(|it| !(stamps && columns::is_clock(it)));
+    let of_defaults = columns::unfilled(mapping).flat_map(|it| query::functions(&it.default));
+    all.extend(of_defaults.filter(|it| !columns::is_clock(it)));
+    all.extend(computed.iter().filter(|it| it.is_alias()).flat_map(|it| query::functions(&it.default)));
+    all.retain(|it| !STEADY_FUNCTIONS.iter().any(|start| it.to_lowercase().starts_with(start)));
+    all
 }
 
-/// A view fills the columns that have the names of its results.
-fn inserted(output: &[Column], new: &Side, grouping: Option<&Grouping<'_>>) -> Result<Vec<Inserted>, String> {
-    if grouping.is_some() && !new.merges_rows() {
-        return Err("it groups the rows of each insert, and a MergeTree does not merge the groups; make it a SummingMergeTree or an AggregatingMergeTree with --engine or --definition".into());
-    }
-    let mut all = Vec::new();
-    for column in new.columns.iter().filter(|it| !it.is_alias()) {
-        let name = &column.name;
-        let Some(given) = output.iter().find(|it| it.name == *name) else {
-            if grouping.is_some() && new.combines(column) && !["", "0"].contains(&column.default.as_str()) {
-                return Err(format!(
-                    "merges combine the default of column {name} once for each insert; compute it in the view"
-                ));
-            }
-            continue;
-        };
-        if column.is_ephemeral() {
-            return Err(format!(
-                "servers differ in whether a view fills the EPHEMERAL column {name}; select the stored columns"
-            ));
-        }
-        let mut unfilled = new
-            .columns
-            .iter()
-            .filter(|it| it.is_stored() && output.iter().all(|given| given.name != it.name));
-        if has_another_zone(given, column)
-            && unfilled.any(|it| reads(&it.default, &new.columns).contains(&column))
-        {
-            return Err(format!(
-                "a default of the table reads {name}, which the view gives in another time zone, and only the view's own inserts would follow that; CAST it to {} in the view",
-                column.data_type
-            ));
-        }
-        if let Some(why) = grouping.and_then(|it| it.objection(new, column, given)) {
-            return Err(format!(
-                "its result depends on how rows are split into inserts: column {name} {why}"
-            ));
-        }
-        let is_repeatable = grouping.is_none_or(|it| it.is_repeatable(given));
-        all.push(Inserted { column: column.clone(), source: Source::Output { is_repeatable } });
-    }
-    if all.is_empty() {
-        return Err("it fills no column; name its results with AS".into());
-    }
-    Ok(all)
+fn warnings(view: &View<'_>, reading: &Reading<'_>, feed: &Feed) -> Vec<String> {
+    let Reading { grouping, source, mapping: Mapping { new, .. }, .. } = reading;
+    let rounded = view.output.iter().find(|output| grouping.rounds(output, source)).map(|Column { name, .. }| {
+        format!("a view cuts the fraction off each insert's sum in {name}, and the backfill off larger sums, so it can give more")
+    });
+    let stamped = format!("these columns get the time of the backfill: {}", feed.stamped.join(", "));
+    let regrouped = "the backfill groups larger batches than your inserts, so the table gets fewer rows; aggregate them again when you read";
+    let lookups = "a JOIN, a subquery or a dictionary gives today's values, also for old rows";
+    let all = [
+        rounded,
+        (!feed.stamped.is_empty()).then_some(stamped),
+        (feed.groups_rows && !new.merges_rows()).then(|| regrouped.to_owned()),
+        looks_up(view.text).then(|| lookups.to_owned()),
+    ];
+    all.into_iter().flatten().collect()
 }
 
-fn has_another_zone(one: &Column, other: &Column) -> bool {
-    let [one, other] = [one, other].map(|it| Type::parse(&it.data_type));
-    one.kind() == Kind::DateTime && one.name == other.name && one.zone() != other.zone()
-}
-
-/// A warning about the columns in which a merge keeps the value of any of its rows.
-fn arbitrary(table: &Side) -> Option<String> {
-    let is_arbitrary = |it: &&Column| {
-        it.is_stored() && !table.combines(it) && !table.follows_from(&identifier(&it.name), &table.identity())
-    };
-    let names =
-        Vec::from_iter(table.columns.iter().filter(is_arbitrary).map(|it| it.name.as_str())).join(", ");
-    let combines = matches!(table.family, Family::Summing | Family::Aggregating);
-    (combines && !names.is_empty()).then(|| format!("merges keep any one value of a key's rows in these columns, so the backfill may keep another: {names}"))
-}
-
-/// Whether a query reads more than its source.
+/// Whether a query may read more than its source.
 fn looks_up(text: &str) -> bool {
     let tokens = tokenize(text).unwrap_or_default();
     let joins = tokens.windows(2).any(|it| it[1].is_word("JOIN") && !it[0].is_word("ARRAY"));
-    let has_subquery = tokens.iter().filter(|it| it.is_word("FROM")).count() > 1;
+    let has_subquery =
+        tokens.iter().filter(|it| it.is_word("FROM")).count() > 1 && query::tables(text).len() > 1;
     joins
         || has_subquery
         || query::functions(text).iter().any(|it| it.starts_with("dict") || it.starts_with("joinGet"))

@@ -166,6 +166,8 @@ impl Sliced {
 pub(crate) struct Checkpoint {
     pub(crate) copied: BTreeMap<String, Watermark>,
     pub(crate) candidate_ends: Ends,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) ledger: Option<Ledger>,
 }
 
 /// The target and the candidate at the end of the last pause.

@@ -28,7 +28,7 @@ impl<B, R> Variant<B, R> {
         matches!(self, Self::Backfill(_))
     }
 
-    /// Whether a shard's candidate can get the rows of another shard.
+    /// Whether each row goes to the shard that a sharding key selects.
     pub fn crosses_shards(&self) -> bool {
         matches!(self, Self::Rebalance(_))
     }
@@ -50,6 +50,11 @@ impl<B, R> Variant<B, R> {
 impl<R> Variant<Backfilling, R> {
     pub(crate) fn routes(&self) -> &[Route] {
         self.backfill().map_or(&[], |it| &it.routes)
+    }
+
+    /// Whether a shard's candidate can get the rows of another shard, in a rebalance or through a view.
+    pub(crate) fn links_groups(&self) -> bool {
+        self.crosses_shards() || self.backfill().is_some_and(|it| !it.shardings.is_empty())
     }
 }
 
@@ -88,6 +93,9 @@ pub struct Backfilling {
     pub(crate) routes: Vec<Route>,
     /// Of the views' queries, and of the sources' definitions and replica groups.
     pub(crate) design: Digest,
+    /// The digest of the sharding key and the weights, for each view that sends rows to other shards.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) shardings: Vec<Digest>,
     /// The partitions of the target that are copied as they are.
     pub(crate) kept: BTreeSet<String>,
     /// The UUIDs of the tables that this rebuild has marked. A source may have the mark of another rebuild.
@@ -99,12 +107,23 @@ pub struct Backfilling {
     pub(crate) hidden_changes: u64,
 }
 
+impl Backfilling {
+    /// Whether the views give the same rows, and send them the same way.
+    pub(crate) fn has_the_views_of(&self, other: &Self) -> bool {
+        let same_way = self.routes.iter().zip(&other.routes).all(|(own, its)| own.through == its.through);
+        self.design == other.design && self.shardings == other.shardings && same_way
+    }
+}
+
 /// A materialized view that writes to the target.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Route {
     pub(crate) view: TableName,
     pub(crate) source: TableName,
+    /// The Distributed table between the view and the target.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) through: Option<TableName>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]

@@ -1,5 +1,7 @@
 //! Y-2: selects rows by their block numbers. Conditions on a part's name let the server skip the other parts.
 
+use super::keys::list;
+use super::shards::without_beaten_rows;
 use crate::clickhouse::sql::{literal, literals, table};
 use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::rebuild::{Chunk, Ends, Family, Feed, Method, Ranges, Side, Slice, Unit};
@@ -26,6 +28,13 @@ pub(crate) fn late_rows(old: &TableName, first_blocks: &Ends) -> String {
 /// Like [`rows_of`], also for a slice or an order by offsets. It ends the query, after `clauses`.
 pub(super) fn chunk_of(method: &Method, chunk: &Chunk, clauses: &str) -> String {
     match &method.feed {
+        // The view gets only the row that a merge would keep, so the order of its results does not matter.
+        Some(feed) if method.mirrors() => {
+            let version = String::from_iter(method.mapping.old.version().map(|it| format!("{it} DESC, ")));
+            let key = list(method.criteria.identity.old.iter());
+            let newest = format!(" ORDER BY {version}{FIRST_BLOCK} DESC, _part_offset DESC LIMIT 1 BY {key}");
+            through(feed, &stored_chunk(method, chunk, &newest)) + clauses
+        }
         Some(feed) => through(feed, &stored_chunk(method, chunk, "")) + clauses,
         None => stored_chunk(method, chunk, clauses),
     }
@@ -35,12 +44,12 @@ pub(super) fn chunk_of(method: &Method, chunk: &Chunk, clauses: &str) -> String 
 pub(super) fn stored_chunk(method: &Method, chunk: &Chunk, clauses: &str) -> String {
     let reads_offsets = chunk.slice.is_some() || method.is_ordered();
     if !(reads_offsets && method.skips_deleted_rows) {
-        return stored_rows(method, chunk) + clauses;
+        return stored_rows(method, chunk) + &without_beaten_rows(method, chunk, "") + clauses;
     }
     // PREWHERE, so that no conversion fails on a deleted row.
     let rows =
         format!("{} PREWHERE _row_exists {}", table(&method.mapping.old.name), selection(method, chunk));
-    rows + clauses + WITH_DELETED_ROWS
+    rows + &without_beaten_rows(method, chunk, " AND _row_exists") + clauses + WITH_DELETED_ROWS
 }
 
 /// What follows FROM for these rows of the target, or for what a view makes of them. It ends in a condition.
@@ -58,27 +67,38 @@ fn stored_rows(method: &Method, chunk: &Chunk) -> String {
     format!("{} {}", table(&method.mapping.old.name), selection(method, chunk))
 }
 
-fn selection(method: &Method, Chunk { ranges, slice }: &Chunk) -> String {
+fn selection(method: &Method, Chunk { ranges, slice, .. }: &Chunk) -> String {
     let prefix = method.feed.as_ref().map_or("", |feed| &feed.prefix);
     let own =
         ranges.iter().filter_map(|(id, range)| Some((id.strip_prefix(prefix)?.to_owned(), range.clone())));
     let ranges = &Ranges::from_iter(own);
-    let old = &method.mapping.old;
-    let mut rows = match method.unit {
-        Unit::Block => format!("WHERE {}", within(ranges)),
-        Unit::Part => {
-            let Range { start, end } = bounds(ranges);
-            format!("WHERE {} AND {FIRST_BLOCK} >= {start} AND {LAST_BLOCK} < {end}", partitions(ranges))
+    let Range { start, end } = bounds(ranges);
+    let blocks = match method.unit {
+        Unit::Block if method.mirrors() => {
+            format!("{} AND {LAST_BLOCK} >= {start} AND {FIRST_BLOCK} < {end}", partitions(ranges))
         }
-        Unit::Partition => format!("FINAL WHERE {} AND {}", partitions(ranges), is_visible_with_final(old)),
+        Unit::Block => within(ranges),
+        Unit::Part => format!("{} AND {FIRST_BLOCK} >= {start} AND {LAST_BLOCK} < {end}", partitions(ranges)),
+        Unit::Partition => {
+            return format!(
+                "FINAL WHERE {} AND {}",
+                partitions(ranges),
+                is_visible_with_final(&method.mapping.old)
+            );
+        }
     };
-    if let Some(Slice { part, offsets }) = slice {
-        rows += &format!(
-            " AND {FIRST_BLOCK} = {} AND {LAST_BLOCK} = {} AND _part_offset >= {} AND _part_offset < {}",
-            part.min_block, part.max_block, offsets.start, offsets.end
-        );
-    }
-    rows
+    let Some((Slice { part, offsets }, (id, range))) = slice.as_ref().zip(ranges.first_key_value()) else {
+        return format!("WHERE {blocks}");
+    };
+    // The server tests each condition again for every row, and those on blocks cost more than the query of a usual view.
+    let is_whole = range.start <= part.min_block && part.max_block < range.end;
+    format!(
+        "WHERE startsWith(_part, {}) AND _part_offset >= {} AND _part_offset < {}{}",
+        literal(&format!("{id}_{}_{}_", part.min_block, part.max_block)),
+        offsets.start,
+        offsets.end,
+        if is_whole { String::new() } else { format!(" AND {blocks}") },
+    )
 }
 
 /// FINAL passes a partition of one merged part through as it is, so a query needs this condition too.
@@ -93,11 +113,15 @@ pub(super) fn is_visible_with_final(table: &Side) -> String {
 /// There, a number outside of the part stands for its first block.
 pub(super) fn within(ranges: &Ranges) -> String {
     let Range { start, end } = bounds(ranges);
-    format!(
-        "{} AND {LAST_BLOCK} >= {start} AND {FIRST_BLOCK} < {end} \
-         AND ({FIRST_BLOCK} >= {start} OR _block_number BETWEEN {start} AND {LAST_BLOCK}) \
-         AND ({LAST_BLOCK} < {end} OR _block_number NOT BETWEEN {end} AND {LAST_BLOCK})",
+    let below = format!(
+        "{} AND {FIRST_BLOCK} < {end} AND ({LAST_BLOCK} < {end} OR _block_number NOT BETWEEN {end} AND {LAST_BLOCK})",
         partitions(ranges)
+    );
+    if ranges.values().all(|it| it.start == 0) {
+        return below;
+    }
+    format!(
+        "{below} AND {LAST_BLOCK} >= {start} AND ({FIRST_BLOCK} >= {start} OR _block_number BETWEEN {start} AND {LAST_BLOCK})"
     )
 }
 

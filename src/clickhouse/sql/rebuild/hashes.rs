@@ -28,7 +28,14 @@ pub(super) fn landed_hash(method: &Method, server: &ServerUuid) -> String {
 }
 
 pub(super) fn sharding_key(method: &Method, sharding: &Sharding) -> String {
-    sharding.key.clone().unwrap_or_else(|| new_hash(method))
+    match &sharding.key {
+        Some(key) => key.clone(),
+        // A merge changes the other values.
+        None if method.mapping.new.merges_rows() => {
+            format!("CAST(cityHash64({}), 'UInt64')", key_values(method, &method.criteria.identity.new))
+        }
+        None => new_hash(method),
+    }
 }
 
 pub(super) fn of_columns<'a>(columns: impl IntoIterator<Item = &'a Column>) -> String {

@@ -3,8 +3,9 @@
 use super::blocks::{LAST_BLOCK, bounds, partitions, through};
 use super::keys::{Rows, list};
 use super::rows::has_expired;
+use super::shards::{end_of_partition, on_all};
 use crate::clickhouse::sql::{literals, table};
-use publication_protocol::unstable::rebuild::{Both, History, Keys, Loss, Method, Ranges, Total};
+use publication_protocol::unstable::rebuild::{Across, Both, History, Keys, Loss, Method, Ranges, Total};
 use std::ops::Range;
 
 /// A row that expires this soon may be gone from one of the tables.
@@ -18,29 +19,31 @@ pub(super) fn lost(
     ranges: &Ranges,
     keys: Keys,
     now_seconds: u64,
+    across: Option<&Across>,
 ) -> String {
-    let tables = Both { old: &method.mapping.old.name, new: &method.mapping.new.name }.map(table);
+    let tables = Both { old: &method.mapping.old.name, new: &method.mapping.new.name }
+        .map(|name| across.map_or_else(|| table(name), |it| on_all(&it.cluster, name)));
     let key = Both {
         old: list(history.key.iter().map(|it| &it.old)),
         new: list(history.key.iter().map(|it| &it.new)),
     };
     let Range { start, end } = bounds(ranges);
-    let is_settled = format!("{} AND {LAST_BLOCK} < {end}", partitions(ranges));
-    let rows = Rows {
-        method,
-        keys,
-        undeleted: "",
-        new_rows: format!("{} WHERE {is_settled} AND {LAST_BLOCK} >= {start}", tables.old),
-    };
+    let new_rows = format!(
+        "{} WHERE {} AND {LAST_BLOCK} >= {start} AND {LAST_BLOCK} < {end}",
+        table(&method.mapping.old.name),
+        partitions(ranges)
+    );
+    let rows = Rows { method, keys, crosses_shards: across.is_some(), undeleted: "", new_rows };
+    let (in_the_partitions, end) =
+        across.map_or((partitions(ranges), end), |it| ("1".to_owned(), end_of_partition(&it.ends)));
     let old = format!(
-        "SELECT tuple({}) AS __key, 'old' AS __side, CAST(max(_partition_id), 'String') AS __from, min({is_settled}) AS __is_settled{} \
-         FROM {} WHERE _partition_id NOT IN ({}) AND NOT {} AND {} AND {} GROUP BY __key",
+        "SELECT tuple({}) AS __key, 'old' AS __side, CAST(max(_partition_id), 'String') AS __from, min({LAST_BLOCK} < {end}) AS __is_settled{} \
+         FROM {} WHERE _partition_id NOT IN ({}) AND NOT {} AND {in_the_partitions} AND {} GROUP BY __key",
         key.old,
         totals(history, |it| &it.value.old),
         tables.old,
         literals(history.kept.iter().map(String::as_str).chain([""])),
         has_expired(&history.expiry, now_seconds + EXPIRY_MARGIN_SECONDS),
-        partitions(ranges),
         rows.has_key(&key.old, &key.old),
     );
     let other = |side: &str, own_key: &str, totals: String, from: String| {

@@ -2,12 +2,13 @@
 
 use super::blocks::{FIRST_BLOCK, WITH_DELETED_ROWS, rows_of};
 use super::hashes::{new_hash, old_hash};
-use super::rows::{FOUND, on_shards};
+use super::rows::FOUND;
+use super::shards::{on_all, rank};
 use crate::clickhouse::sql::table;
 use publication_protocol::unstable::rebuild::{Both, Chunk, Ends, Keys, Method, Ranges, Scan, Unit, Value};
 
 pub(super) fn scan(method: &Method, scan: &Scan, ranges: &Ranges, ends: &Ends, keys: Keys) -> String {
-    let chunk = Chunk { ranges: ranges.clone(), slice: None };
+    let chunk = Chunk { ranges: ranges.clone(), ..Chunk::default() };
     let reads_offsets = method.unit != Unit::Partition
         && matches!(scan, Scan::Tied { .. } | Scan::Uncancelled { .. } | Scan::Reordered { .. });
     let place = if reads_offsets { format!("({FIRST_BLOCK}, _part_offset)") } else { "0".to_owned() };
@@ -16,7 +17,9 @@ pub(super) fn scan(method: &Method, scan: &Scan, ranges: &Ranges, ends: &Ends, k
     } else {
         ("", "")
     };
-    let rows = Rows { method, keys, undeleted, new_rows: rows_of(method, &chunk) + undeleted };
+    let crosses_shards = method.variant.crosses_shards();
+    let rows =
+        Rows { method, keys, crosses_shards, undeleted, new_rows: rows_of(method, &chunk) + undeleted };
     let nothing = Value { old: "0".to_owned(), new: "0".to_owned() };
     let query = match scan {
         Scan::Unordered { key, version } => {
@@ -31,10 +34,24 @@ pub(super) fn scan(method: &Method, scan: &Scan, ranges: &Ranges, ends: &Ends, k
         }
         Scan::Joined { identity } => faulty(&rows.of_target(ends, identity, "0"), "count()", "count() > 1"),
         Scan::Tied { identity, version } => faulty(
-            &rows.of_target(ends, identity, &format!("({version}, {place}, {})", old_hash(method))),
+            &rows.of_target(
+                ends,
+                identity,
+                &format!("({}, {place}, {})", rank(method, version), old_hash(method)),
+            ),
             "max(__value)",
             &is_tied("__variant"),
         ),
+        Scan::Overflows { identity, sums } => {
+            let of_a_shard = (1..=sums.len()).map(|at| format!("sumWithOverflow(__value.{at})"));
+            let wraps =
+                (1..=sums.len()).map(|at| format!("sum(__variant.{at}) != sumWithOverflow(__variant.{at})"));
+            faulty(
+                &rows.of_target(ends, identity, &format!("tuple({})", sums.join(", "))),
+                &format!("tuple({})", Vec::from_iter(of_a_shard).join(", ")),
+                &Vec::from_iter(wraps).join(" OR "),
+            )
+        }
         Scan::Split { key, element } => faulty(
             &rows.with_candidate(key, std::slice::from_ref(element), &nothing),
             "count()",
@@ -97,6 +114,7 @@ fn faulty(rows: &str, variant: &str, fault: &str) -> String {
 pub(super) struct Rows<'a> {
     pub(super) method: &'a Method,
     pub(super) keys: Keys,
+    pub(super) crosses_shards: bool,
     /// Follows the condition of each table, if the server does not hide deleted rows.
     pub(super) undeleted: &'static str,
     /// The uncopied rows of the target.
@@ -110,9 +128,9 @@ impl Rows<'_> {
             ends.iter().filter(|(_, end)| **end > 0).map(|(id, end)| (id.clone(), 0..*end)).collect();
         let all = match self.method.variant.rebalance() {
             Some(sharding) => {
-                format!("cluster({}) WHERE 1", on_shards(sharding, &self.method.mapping.old.name))
+                format!("{} WHERE 1", on_all(&sharding.cluster, &self.method.mapping.old.name))
             }
-            None => rows_of(self.method, &Chunk { ranges, slice: None }),
+            None => rows_of(self.method, &Chunk { ranges, ..Chunk::default() }),
         };
         let identity = identity.clone().map(|key| list(key.iter()));
         select(
@@ -150,7 +168,7 @@ impl Rows<'_> {
             }
             // Only IN uses the primary key.
             Keys::OfNewRows => {
-                let test = if self.method.variant.crosses_shards() { "globalIn" } else { "in" };
+                let test = if self.crosses_shards { "globalIn" } else { "in" };
                 // A set leaves out the keys that have a NULL.
                 let form = |key: &str| {
                     if self.method.has_nullable_key() {

@@ -3,11 +3,11 @@
 //! Each table gives one row for each identity, with a hash of its values. The hashes of the target are added, and those of the
 //! candidate subtracted.
 
-use super::blocks::{FIRST_BLOCK, LAST_BLOCK, WITH_DELETED_ROWS, bounds, is_visible_with_final};
-use super::hashes::{bits, key_values, new_hash, old_hash, sharding_key};
-use super::rows::{has_expired, on_shards};
+use super::blocks::{FIRST_BLOCK, LAST_BLOCK, WITH_DELETED_ROWS, is_visible_with_final};
+use super::hashes::{bits, key_values, new_hash, old_hash};
+use super::rows::has_expired;
+use super::shards::{self, belongs_to, end_of_partition, on_all};
 use super::sums::{OldPartition, finalized, readings, stored_rows};
-use crate::clickhouse::sql::distribution::remainder;
 use crate::clickhouse::sql::{Sql, hashable, identifier, literal, literals, table};
 use publication_protocol::unstable::rebuild::{
     Aggregate, Content, Ends, Family, Keys, Merging, Method, Side, Unit,
@@ -79,10 +79,7 @@ impl Rows<'_> {
 
     fn table(&self) -> String {
         let name = &self.side().name;
-        self.method
-            .variant
-            .rebalance()
-            .map_or_else(|| table(name), |it| format!("cluster({})", on_shards(it, name)))
+        self.method.variant.rebalance().map_or_else(|| table(name), |it| on_all(&it.cluster, name))
     }
 
     fn in_the_partitions(&self) -> String {
@@ -100,26 +97,13 @@ impl Rows<'_> {
         stored_rows(&literal(&self.side().name.table), self.shard(), &rows)
     }
 
-    /// The watermark of a row's partition. It is 0 for one that the copy has not seen.
-    fn watermark(&self) -> String {
-        self.query.copied.iter().fold("0".to_owned(), |others, (shard, ends)| {
-            let known = ends.iter().map(|(id, end)| (id.clone(), 0..*end));
-            let own = bounds(&known.chain([(String::new(), 0..0)]).collect()).end;
-            if self.method.variant.crosses_shards() {
-                format!("if(_shard_num = {shard}, {own}, {others})")
-            } else {
-                own
-            }
-        })
-    }
-
     /// The parts above the watermark are not read. But a merge may have put rows that are not copied yet into an older part, and
     /// only their keys are left out. A wrong block number does no harm here, because the next chunk copies that row.
     fn has_no_later_row(&self) -> String {
         if self.method.unit != Unit::Block {
             return "1".to_owned();
         }
-        let end = self.watermark();
+        let end = end_of_partition(&self.query.copied);
         format!(
             "__key NOT IN (SELECT {} FROM {} WHERE {} AND {FIRST_BLOCK} < {end} AND {LAST_BLOCK} >= {end} \
              AND _block_number BETWEEN {end} AND {LAST_BLOCK})",
@@ -140,15 +124,12 @@ impl Rows<'_> {
         }
         let identity = &self.method.criteria.identity;
         let values = key_values(self.method, if self.of_candidate { &identity.new } else { &identity.old });
-        let is_misplaced = self.method.variant.rebalance().map(|sharding| {
-            if !self.of_candidate {
-                return ", 0".to_owned();
+        let is_misplaced = self.method.variant.crosses_shards().then(|| {
+            if self.of_candidate {
+                format!(", toUInt8(NOT {})", belongs_to(self.method, "_shard_num"))
+            } else {
+                ", 0".to_owned()
             }
-            let remainder = remainder(&sharding_key(self.method, sharding), sharding.total_weight());
-            let starts = format!("arrayCumSum({:?})", [&[0], sharding.weights.as_slice()].concat());
-            format!(
-                ", toUInt8({remainder} < {starts}[_shard_num] OR {remainder} >= {starts}[_shard_num + 1])"
-            )
         });
         // Among billions of keys, some have the same 64 bits. That matters only where rows are grouped by them.
         let (function, data_type) = if self.query.keys.is_some() {
@@ -171,7 +152,7 @@ impl Rows<'_> {
         let OldPartition { selected, names, .. } = OldPartition::of(self.method, self.of_candidate);
         if !self.of_candidate {
             // A condition on the names of parts applies before FINAL.
-            conditions.push(format!("{FIRST_BLOCK} < {}", self.watermark()));
+            conditions.push(format!("{FIRST_BLOCK} < {}", end_of_partition(&self.query.copied)));
         }
         if let Some(Keys::Share { share, shares }) = self.query.keys {
             conditions.push(format!("reinterpretAsUInt64(__key) % {shares} = {share}"));
@@ -228,7 +209,7 @@ impl Rows<'_> {
         // Of the rows with the highest version or sign, merges keep the one that was inserted last.
         let rank = new.version().or(new.sign()).map_or("0".to_owned(), |it| self.own(it));
         let place = if self.was_final() { "0".to_owned() } else { format!("{FIRST_BLOCK}, _part_offset") };
-        let kept = format!("argMax({value}, ({rank}, {place}))");
+        let kept = format!("argMax({value}, ({}, {place}))", shards::rank(self.method, &rank));
         if new.sign().is_some() { format!("if(sum({rank}) > 0, {kept}, {REMOVABLE})") } else { kept }
     }
 

@@ -31,15 +31,16 @@ pub(in crate::clickhouse) fn reads(view: &TableName, source: &Table, target: &Ta
 }
 
 /// When a table was created, if that was in the last week. Only the log shows this of a table that is not replicated.
-/// A statement with IF NOT EXISTS does not match, because it may have found the table.
+/// A statement with IF NOT EXISTS may have found the table, so it counts only if it has synced a file to disk.
 pub(in crate::clickhouse) fn logged_creation(TableName { database, table }: &TableName) -> Inner {
     let created = format!(
         "replaceRegexpAll(extract(query, {}), '[`\"]', '')",
-        literal(r"(?i)^\s*CREATE\s+TABLE\s+([^\s(]+)")
+        literal(r"(?i)^(?:\s|/\*[^*]*\*/|--[^\n]*\n)*CREATE\s+TABLE\s+(?:IF\s+NOT\s+EXISTS\s+)?([^\s(]+)")
     );
     Inner(format!(
         "SELECT toUInt64(max(query_start_time)) FROM system.query_log \
          WHERE event_date >= today() - 7 AND query_kind = 'Create' AND type = 'QueryFinish' \
+         AND (ProfileEvents['FileSync'] > 0 OR NOT match(query, '(?i)NOT[[:space:]]+EXISTS')) \
          AND has([{created}, concat(current_database, '.', {created})], {})",
         literal(&format!("{database}.{table}"))
     ))

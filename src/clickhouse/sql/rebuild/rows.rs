@@ -2,12 +2,12 @@
 
 use super::blocks::{FIRST_BLOCK, chunk_of, stored_chunk, within};
 use super::hashes::{landed_hash, old_hash, sharding_key};
+use super::shards::on_all;
 use super::sums::for_the_ledger;
 use super::{history, keys};
 use crate::clickhouse::conversion::Conversion;
 use crate::clickhouse::sql::{Sql, identifier, literal, literals, table};
 use publication_protocol::identity::ServerUuid;
-use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::rebuild::{
     Chunk, Deletion, Expiry, Inserted, Method, QUERY_PREFIX, Question, Sharding, Source,
 };
@@ -32,7 +32,11 @@ pub(in crate::clickhouse) fn copy(method: &Method, chunk: &Chunk, until_seconds:
     }
     // An INSERT that has to sort its block can swap two rows of one key, so it gets them sorted.
     let order = [method.new_sorting_key(), vec![format!("{FIRST_BLOCK}, _part_offset")]].concat().join(", ");
-    let order = if method.is_ordered() { format!(" ORDER BY {order}") } else { String::new() };
+    let order = if method.is_ordered() && method.feed.is_none() {
+        format!(" ORDER BY {order}")
+    } else {
+        String::new()
+    };
     Sql(format!(
         "INSERT INTO {} ({names}) SELECT {} FROM {}",
         destination(method),
@@ -43,14 +47,14 @@ pub(in crate::clickhouse) fn copy(method: &Method, chunk: &Chunk, until_seconds:
 
 fn destination(method: &Method) -> String {
     let name = &method.mapping.new.name;
-    let sent =
-        |it: &Sharding| format!("FUNCTION cluster({}, {})", on_shards(it, name), sharding_key(method, it));
+    let sent = |it: &Sharding| {
+        format!(
+            "FUNCTION cluster({}, {})",
+            literals([it.cluster.as_str(), &name.database, &name.table]),
+            sharding_key(method, it)
+        )
+    };
     method.variant.rebalance().map_or_else(|| table(name), sent)
-}
-
-/// The first arguments of `cluster()`.
-pub(super) fn on_shards(sharding: &Sharding, name: &TableName) -> String {
-    literals([sharding.cluster.as_str(), &name.database, &name.table])
 }
 
 /// Conditions that hold for a value which its new type would change.
@@ -135,11 +139,11 @@ pub(in crate::clickhouse) fn ask(method: &Method, server: &ServerUuid, question:
         }
         // The query cache judges a function by its name, and the server never resolves an unused alias.
         Question::Call(function) => format!("WITH {}() AS __unused SELECT {FOUND}", identifier(function)),
-        Question::Lost { ranges, keys, now_seconds } => String::from_iter(
+        Question::Lost { ranges, keys, now_seconds, across } => String::from_iter(
             method
                 .variant
                 .backfill()
-                .map(|it| history::lost(method, &it.history, ranges, *keys, *now_seconds)),
+                .map(|it| history::lost(method, &it.history, ranges, *keys, *now_seconds, across.as_ref())),
         ),
         // A server without the column calls no function deterministic.
         Question::Unsteady(names) => format!(
@@ -155,21 +159,24 @@ pub(in crate::clickhouse) fn ask(method: &Method, server: &ServerUuid, question:
             "SELECT timezone() AS __partition, toUInt64(1) AS __rows, toUInt64(0) AS __hash".to_owned()
         }
         // The text of a time depends on the zone, and its bytes do not.
-        Question::InZone { chunk, .. } => checksum(
-            &format!("cityHash64(formatRow('RowBinary', {}))", method.mapping.stored_values().join(", ")),
-            &chunk_of(method, chunk, ""),
-        ),
+        Question::InZone { chunk, .. } => {
+            let values = method.mapping.stored_values(method.feed.as_ref().map_or(&[], |it| &it.stamped));
+            checksum(
+                &format!("cityHash64(formatRow('RowBinary', {}))", values.join(", ")),
+                &chunk_of(method, chunk, ""),
+            )
+        }
         Question::Shards => {
-            let arguments = String::from_iter(
-                method.variant.rebalance().into_iter().map(|it| on_shards(it, &method.mapping.new.name)),
-            );
-            checksum("toUInt64(0)", &format!("cluster({arguments})"))
+            let cluster = method.variant.rebalance().map_or("", |it| &it.cluster);
+            checksum("toUInt64(0)", &on_all(cluster, &method.mapping.new.name))
         }
         // WHERE takes no aggregate or window function.
         Question::Trial(expression) => {
+            // For a view, this is the sharding key of its results.
+            let side = if method.feed.is_some() { &method.mapping.new } else { &method.mapping.old };
             format!(
                 "SELECT {FOUND} FROM {} WHERE _partition_id = '' AND NOT ignore({expression})",
-                table(&method.mapping.old.name)
+                table(&side.name)
             )
         }
     })

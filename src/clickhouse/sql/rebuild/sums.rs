@@ -2,9 +2,9 @@
 
 use super::blocks::WITH_DELETED_ROWS;
 use super::hashes::{bits, key_values, landed_hash, of_columns, old_hash};
-use crate::clickhouse::sql::{Sql, identifier, literals, table};
+use crate::clickhouse::sql::{Sql, hashable, identifier, literals, table};
 use publication_protocol::identity::ServerUuid;
-use publication_protocol::unstable::rebuild::{Aggregate, Content, Expiry, LAST_HOUR, Method, hours};
+use publication_protocol::unstable::rebuild::{Aggregate, Content, Expiry, LAST_HOUR, Merged, Method, hours};
 use std::ops::Range;
 
 /// The fields of a `Reading`.
@@ -129,9 +129,14 @@ fn addend(method: &Method, server: &ServerUuid, of_candidate: bool) -> String {
         (None, _) if of_candidate => landed_hash(method, server),
         (None, _) => old_hash(method),
         // The sums of all views are added up, and one must not make up for another.
-        (Some(feed), _) if !of_candidate => {
-            format!("cityHash64({}, '{}')", of_columns(&feed.inputs), feed.prefix)
-        }
+        (Some(feed), _) if !of_candidate => match &feed.merged {
+            Merged::Never => format!("cityHash64({}, '{}')", of_columns(&feed.inputs), feed.prefix),
+            Merged::Summed(sums) => {
+                let key = [method.criteria.identity.old.clone(), vec![format!("'{}'", feed.prefix)]].concat();
+                weighted(&hashable(&key.join(", "), ""), sums)
+            }
+            _ => "toUInt64(0)".to_owned(),
+        },
         (Some(_), Content::Aggregates(sums)) => {
             weighted(&key_values(method, &method.criteria.identity.new), sums)
         }

@@ -3,8 +3,10 @@
 mod history;
 pub mod inputs;
 mod live;
+mod public;
 mod refusals;
 mod rollups;
+mod schemas;
 pub mod uncompared;
 
 use super::trial::{Table, Trial, has_outcome, is_selected, play_all, same_rows};
@@ -27,6 +29,14 @@ pub const CASES: &[Case] = &[
         })
     }),
     case("backfill_matches_the_views", 2, |s| Box::pin(matches_the_views(s))),
+    case("backfill_of_public_views", ONE_SERVER, |s| Box::pin(public::local(s))),
+    case("backfill_of_replicated_public_views", 2, |s| Box::pin(public::local(s))),
+    case("backfill_through_a_distributed_table", UNEVEN, |s| Box::pin(public::through_distributed(s))),
+    case("backfill_of_a_source_that_kafka_feeds", ONE_SERVER, |s| Box::pin(public::from_kafka(s))),
+    case("backfill_that_knows_more_than_a_busy_rollup", ONE_SERVER, |s| {
+        Box::pin(public::lost_below_a_rollup(s))
+    }),
+    case("backfill_of_a_mirror_under_a_row_policy", ONE_SERVER, |s| Box::pin(public::passing_row_policy(s))),
     case("backfill_beside_another_of_its_source", ONE_SERVER, |s| Box::pin(history::shared_source(s))),
     case("backfill_that_would_lose_history", ONE_SERVER, |s| Box::pin(history::lost(s))),
     case("backfill_follows_a_reattached_part", ONE_SERVER, |s| Box::pin(live::reattached_part(s))),

@@ -27,7 +27,7 @@ fn grouped(columns: &str, rest: &str, words: &'static str) -> Refusal {
 
 fn all() -> Vec<(&'static str, Refusal)> {
     let through = [
-        "CREATE TABLE {table}_all AS {table} ENGINE = Distributed(main, {db}, the_forwarded_table)"
+        "CREATE TABLE {table}_all AS {table} ENGINE = Buffer({db}, the_forwarded_table, 1, 1, 1, 9, 9, 999, 999)"
             .to_owned(),
         format!("CREATE MATERIALIZED VIEW {{table}}_view TO {{table}}_all AS {ROWS}"),
     ];
@@ -35,14 +35,27 @@ fn all() -> Vec<(&'static str, Refusal)> {
         "CREATE DATABASE {db}_other".to_owned(),
         format!("CREATE MATERIALIZED VIEW {{db}}_other.view TO {{table}} AS {ROWS}"),
     ];
-    let stamped =
-        Table { columns: "day Date, site UInt32, views UInt64, added DateTime DEFAULT now()", ..DAILY.table };
+    let stamped = Table {
+        columns: "day Date, site UInt32, views UInt64, added DateTime DEFAULT now()",
+        keys: "ORDER BY (day, site, added)",
+        ..DAILY.table
+    };
     let zoned = Table {
         columns: "at DateTime('Asia/Tokyo'), site UInt32, day Date DEFAULT toDate(at)",
         ..DAILY.table
     };
     let mut hidden = view(ROWS, "row policy");
     hidden.statements.push("CREATE ROW POLICY half ON {table}_raw USING id % 2 TO rebuilder".to_owned());
+    let latest = Table { engine: "ReplacingMergeTree", ..SOURCE };
+    let mut mirrors =
+        Refusal { table: latest, source: latest, ..view("SELECT * FROM {table}_raw", "another view") };
+    mirrors.statements.push(mirrors.statements[0].replace("_view", "_second"));
+    let pages =
+        Table { columns: "site UInt32, at DateTime('UTC')", engine: "MergeTree", keys: "ORDER BY site" };
+    let mut thinned =
+        Refusal { table: pages, ..view("SELECT DISTINCT site, at FROM {table}_raw", "has lost rows") };
+    thinned.statements.push(format!("INSERT INTO {{table}}_raw {}", page_views(100, 100)));
+    thinned.statements.push("ALTER TABLE {table}_raw DELETE WHERE id % 2 = 0".to_owned());
     vec![
         ("no_view", Refusal { statements: Vec::new(), ..view("", "no materialized view") }),
         (
@@ -58,11 +71,27 @@ fn all() -> Vec<(&'static str, Refusal)> {
         ),
         ("forwarded", Refusal { statements: through.into(), ..view("", "write to the local table") }),
         ("elsewhere", Refusal { statements: elsewhere.into(), ..view("", "has no access") }),
+        ("two_mirrors", mirrors),
+        ("thinned_groups", thinned),
+        (
+            "all_kept",
+            Refusal { table: LATEST.table, kept: &["all"], ..view(LATEST.queries[0], "recompute none") },
+        ),
         ("hidden", hidden),
         ("zoned", Refusal { table: zoned, ..view("SELECT at, site FROM {table}_raw", "another time zone") }),
         (
-            "aggregated_key",
-            view("SELECT min(date) AS day, site FROM {table}_raw GROUP BY site", "out of the keys"),
+            "kept_by_a_minimum",
+            Refusal {
+                kept: &["202601"],
+                ..view("SELECT min(date) AS day, site FROM {table}_raw GROUP BY site", "reads an aggregate")
+            },
+        ),
+        (
+            "all_at_once",
+            Refusal {
+                source: Table { engine: "ReplacingMergeTree", ..SOURCE },
+                ..grouped("uniq(visitor) AS views, sum(rand()) AS traffic", "", "there are 3 reasons")
+            },
         ),
         ("unknown_partition", Refusal { kept: &["2026-01"], ..view(ROWS, "has no partition 2026-01") }),
         ("twice", view(&format!("{ROWS} WHERE id IN (SELECT max(id) FROM {{table}}_raw)"), "twice")),
@@ -84,13 +113,6 @@ fn all() -> Vec<(&'static str, Refusal)> {
                 "SELECT site, count() AS views FROM (SELECT DISTINCT site, visitor FROM {table}_raw) GROUP BY site",
                 "subquery",
             ),
-        ),
-        (
-            "unmerged",
-            Refusal {
-                table: Table { engine: "MergeTree", ..DAILY.table },
-                ..grouped("count() AS views", "", "--engine")
-            },
         ),
         (
             "replaced_sums",

@@ -128,8 +128,15 @@ async fn nothing_to_lose(s: &mut Stage) -> Result<()> {
 // proves: Y-13
 async fn named_columns(s: &mut Stage) -> Result<()> {
     s.allow_rebuilds(|_| {}).await?;
-    let trial = Trial::new(s, "named");
-    create(&trial, false, "").await?;
+    let (trial, model) = (Trial::new(s, "named"), Trial::new(s, "model"));
+    // Only the query log shows that the rollup is too young to have outlived a row.
+    create(&model, false, "TTL at + INTERVAL 30 YEAR").await?;
+    for suffix in ["", "__pub_new", "_raw"] {
+        let like = format!("{{db}}.{}{suffix}", model.target);
+        let create = format!("CREATE TABLE IF NOT EXISTS {{table}}{suffix} AS {like}");
+        // This is the default, which the test servers turn off.
+        trial.sql_with(0, &create, &[("fsync_metadata", "1")]).await?;
+    }
     trial.create_views("", &[QUERY]).await?;
     load(&trial).await?;
     warns_of(&succeeds(&trial).await?, &["bytes_by_path", "mean_bytes", "entry_path"])

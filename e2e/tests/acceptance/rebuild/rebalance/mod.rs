@@ -1,6 +1,7 @@
 //! Y-14: after a rebalance, each replica must have what a fresh insert of all rows would give it.
 
 mod live;
+mod neighbours;
 mod refusals;
 
 use super::trial::{Table, Trial, has_outcome, is_selected, play_all, same_rows};
@@ -24,6 +25,11 @@ pub const CASES: &[Case] = &[
     case("rebalance_to_two_shards", UNEVEN, |s| Box::pin(matches_a_fresh_insert(s, &[1], &[&[1, 1]], &KEYS))),
     case("rebalance_to_three_shards", THREE_SHARDS, |s| {
         Box::pin(matches_a_fresh_insert(s, &[0, 1], &[&[1, 1, 1], &[1, 4, 2], &[0, 1, 6]], &KEYS[..3]))
+    }),
+    case("rebalance_empties_a_shard", TWO_BY_ONE, |s| Box::pin(neighbours::empty_a_shard(s))),
+    case("rebalance_before_a_backfill", TWO_BY_ONE, |s| Box::pin(neighbours::backfill_of_moved_keys(s))),
+    case("rebalance_of_one_key_on_several_shards", THREE_SHARDS, |s| {
+        Box::pin(neighbours::one_key_on_several_shards(s))
     }),
     case("rebalance_refusals", TWO_BY_ONE, |s| Box::pin(refusals::of_tables(s))),
     case("rebalance_after_other_weights_or_without_room", TWO_BY_ONE, |s| Box::pin(refusals::of_servers(s))),
@@ -104,7 +110,7 @@ impl Stage {
 
 impl Trial<'_> {
     /// `{table}SUFFIX_all`, over `{table}SUFFIX`.
-    async fn distribute(&self, suffix: &str, key: &str) -> Result<()> {
+    pub async fn distribute(&self, suffix: &str, key: &str) -> Result<()> {
         let engine = format!("Distributed('{{cluster}}', {{db}}, {}{suffix}, {key})", self.target);
         self.sql_everywhere(&format!(
             "CREATE OR REPLACE TABLE {{table}}{suffix}_all AS {{table}} ENGINE = {engine}"

@@ -45,16 +45,13 @@ const ALL: [(&str, Refusal); 13] = [
         },
     ),
     (
-        "summing",
+        "summed_key",
         Refusal {
             table: Table { engine: "SummingMergeTree", ..ORDERS },
-            words: "cannot be rebalanced",
+            arguments: "main, {db}, {name}, version",
+            words: "sorting key",
             ..USUAL
         },
-    ),
-    (
-        "no_version",
-        Refusal { table: Table { engine: "ReplacingMergeTree", ..ORDERS }, words: "with a version", ..USUAL },
     ),
     (
         "split_keys",
@@ -64,12 +61,29 @@ const ALL: [(&str, Refusal); 13] = [
         "random_keys",
         Refusal { table: VERSIONED, arguments: "main, {db}, {name}, rand()", words: "sorting key", ..USUAL },
     ),
+    (
+        "unsummed",
+        Refusal {
+            table: Table { engine: "SummingMergeTree", ..ORDERS },
+            words: "differ in region",
+            ..SAME_KEY
+        },
+    ),
+    (
+        "overflowing",
+        Refusal {
+            table: Table { engine: "SummingMergeTree", keys: "ORDER BY id", ..ORDERS },
+            later: Some("INSERT INTO {table} (id, account) VALUES (-1499, -2147483640)"),
+            accept: &["MixedReads", "Deduplication"],
+            words: "does not fit the type of account",
+            ..USUAL
+        },
+    ),
     ("joined", Refusal { words: "several shards have rows with the same key", ..SAME_KEY }),
     (
         "joined_nulls",
         Refusal { table: NULLABLE_KEY, words: "several shards have rows with the same key", ..SAME_KEY },
     ),
-    ("tied", Refusal { accept: &["MixedReads", "Deduplication"], words: "same key and version", ..SAME_KEY }),
 ];
 
 // proves: Y-11, Y-14

@@ -7,9 +7,11 @@ use crate::driver::rebuild::reader::Reader;
 use crate::observation::parts::{Ends, Part, Parts};
 use crate::observation::rebuild::Both;
 use crate::rebuild::chunk::Size;
+use crate::record::rebuild::Rebuild;
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::finding::Finding;
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 /// A statement takes further partitions until it has so many rows, or so many parts. FINAL needs memory for each part.
 const ROWS_MAX: u64 = 32 << 20;
@@ -66,7 +68,9 @@ impl Shown {
         let groups_rows =
             method.mapping.new.merges_rows() && (method.criteria.regroups || halvings >= HALVINGS_FOR_FINAL);
         let mut all = Vec::new();
-        for linked in record.all_linked().into_iter().filter(|_| !method.is_plain()) {
+        let mut sets = Vec::from_iter((0..record.groups.len()).map(|group| read_together(record, group)));
+        sets.dedup();
+        for linked in sets.into_iter().filter(|_| !method.is_plain()) {
             let tables = step.copiers[linked.clone()].iter().flat_map(|it| [it.tables.old, it.tables.new]);
             let partitions = match record.variant.backfill() {
                 Some(backfill) => backfill.kept.clone(),
@@ -95,7 +99,7 @@ impl Shown {
         let only = Some(scope.partition.as_str()).filter(|id| *id != WHOLE_TABLE);
         let mut digest = Canonical::new("rebuild-scope/v1");
         let (mut copied, mut parts, mut patches) = (Vec::new(), Both::<Vec<&Part>>::default(), 0);
-        for at in step.run.record.linked(scope.group) {
+        for at in read_together(&step.run.record, scope.group) {
             let (group, Both { old, new }) =
                 (&step.run.record.groups[at], step.copiers[at].tables.map(|it| &it.parts));
             let ends: Ends = match only {
@@ -123,6 +127,11 @@ impl Shown {
             candidate_rows: Size::of(parts.new.into_iter()).rows,
         }
     }
+}
+
+/// The groups that one query reads. The kept partitions of a backfill stay on their shards, even if its views link the groups.
+fn read_together(record: &Rebuild, group: usize) -> Range<usize> {
+    if record.variant.crosses_shards() { record.linked(group) } else { group..group + 1 }
 }
 
 /// The first scope, and those after it that fit into the same query.
@@ -167,7 +176,7 @@ pub(super) fn unseen_rows<P>(
 ) -> Result<u64, Finding> {
     let seen = BTreeMap::from_iter(answer.iter().map(|it| ((&it.table, it.shard, &it.part), it.stored)));
     let mut unseen = 0;
-    for at in step.run.record.linked(batch[0].scope.group) {
+    for at in read_together(&step.run.record, batch[0].scope.group) {
         let (group, copier) = (&step.run.record.groups[at], &step.copiers[at]);
         for table in [copier.tables.old, copier.tables.new] {
             let is_compared = |part: &&Part| {

@@ -62,7 +62,8 @@ impl Totals {
         for ((&at, group), copier) in self.0.iter_mut().zip(copiers) {
             let mut tables = sources(step.method, copier);
             (0..tables.len()).for_each(|view| _ = group.sources.entry(view).or_default());
-            tables.extend(tables.first().map(|(method, _)| (*method, copier.tables.new)));
+            tables
+                .push((step.method.feeds().next().map_or(step.method, |(view, _)| view), copier.tables.new));
             let mut all =
                 Vec::from_iter(group.sources.values_mut().chain([&mut group.candidate]).zip(tables));
             all.retain(|(sums, (_, table))| sums.sums(&table.parts).is_none());
@@ -112,23 +113,32 @@ impl Totals {
         Some(Vec::from_iter((!partitions.is_empty()).then(|| Difference::of_rows(groups, partitions))))
     }
 
-    /// Gives `None` unless every part is read. The groups of a backfill are not linked, so the range has one.
+    /// Gives `None` unless every part is read.
     fn with_ledger(
         &self,
         step: &Comparing<'_, '_, impl RebuildPort>,
         groups: Range<usize>,
     ) -> Option<Vec<Difference>> {
-        let (at, first_hour) = (groups.start, step.first_hour());
-        let (group, copier) = (&step.run.record.groups[at], &step.copiers[at]);
-        let (ledger, kept) =
-            (group.ledger.clone().unwrap_or_default(), &step.run.record.variant.backfill()?.kept);
-        let mut results = self.0.get(&at)?.candidate.sums(copier.parts().new)?;
-        results.retain(|it| it.hour >= first_hour && !kept.contains(&it.partition));
-        let results = results.iter().fold(Sum::default(), |total, it| total.plus(it.sum));
-        let is_copied = uncopied(group, &copier.source).is_empty();
-        let what = if results.hash != ledger.results.since(first_hour) {
+        let (first_hour, kept) = (step.first_hour(), &step.run.record.variant.backfill()?.kept);
+        // These are the hashes of the tables, less those of the ledgers.
+        let (mut results, mut fed) = (0_u64, 0_u64);
+        let is_copied = groups
+            .clone()
+            .all(|at| uncopied(&step.run.record.groups[at], &step.copiers[at].source).is_empty());
+        for at in groups.clone() {
+            let ledger = step.run.record.groups[at].ledger.clone().unwrap_or_default();
+            let mut stored = self.0.get(&at)?.candidate.sums(step.copiers[at].parts().new)?;
+            stored.retain(|it| it.hour >= first_hour && !kept.contains(&it.partition));
+            results = stored.iter().fold(results, |all, it| all.wrapping_add(it.sum.hash));
+            results = results.wrapping_sub(ledger.results.since(first_hour));
+            if is_copied {
+                fed = fed.wrapping_add(self.of_sources(step, at, first_hour)?.hash);
+                fed = fed.wrapping_sub(ledger.fed.since(first_hour));
+            }
+        }
+        let what = if results != 0 {
             "that the candidate differs from the output of the views"
-        } else if is_copied && self.of_sources(step, at, first_hour)?.hash != ledger.fed.since(first_hour) {
+        } else if fed != 0 {
             "that the sources differ from the input of the views"
         } else {
             return Some(Vec::new());
@@ -158,12 +168,16 @@ impl Totals {
             let rows = |first_hour: u64| self.of_sources(step, at, first_hour).unwrap_or_default().rows;
             compared.rows += rows(step.first_hour());
             compared.rows_left_out += rows(0) - rows(step.first_hour());
+            let uncompared = step.method.each().filter(|it| it.has_uncompared_source());
+            let tables = uncompared.filter_map(|it| step.copiers[at].server.named(&it.mapping.old.name));
+            compared.rows_left_out += tables.map(|it| it.parts.rows()).sum::<u64>();
         }
     }
 }
 
 /// The tables whose rows are added up beside the candidate's, each with the method that copies them.
 fn sources<'a>(method: &'a Method, copier: &Copier<'a>) -> Vec<(&'a Method, &'a Table)> {
-    let summed = method.each().filter(|it| it.is_plain() || it.feed.is_some());
+    let summed =
+        method.each().filter(|it| it.is_plain() || (it.feed.is_some() && !it.has_uncompared_source()));
     summed.filter_map(|it| Some((it, copier.server.named(&it.mapping.old.name)?))).collect()
 }

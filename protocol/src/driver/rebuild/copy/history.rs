@@ -5,21 +5,23 @@
 
 use super::keys::queries;
 use super::pace::Pace;
-use crate::driver::rebuild::copier::Copier;
-use crate::driver::rebuild::failure::Failure;
-use crate::driver::rebuild::port::{Question, RebuildPort};
+use crate::driver::rebuild::copier::{Copier, members};
+use crate::driver::rebuild::pair::{Pair, sync_all};
+use crate::driver::rebuild::port::{Question, RebuildPort, Tally};
 use crate::driver::rebuild::reader::Reader;
 use crate::driver::rebuild::run::Run;
 use crate::driver::rebuild::stop::Step;
 use crate::observation::parts::Ends;
 use crate::rebuild::backfill::history::Loss;
 use crate::rebuild::changes::Partitions;
-use crate::rebuild::chunk::{Ranges, Size};
-use crate::rebuild::method::Method;
+use crate::rebuild::chunk::{Across, Ranges, Size, uncopied};
+use crate::rebuild::method::{Method, Unit};
+use crate::record::rebuild::Stage;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
-use std::collections::BTreeSet;
+use crate::types::server_error::{ACCESS_DENIED, AUTHENTICATION_FAILED};
+use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Debug, Clone, Default)]
 pub(in crate::driver::rebuild) struct Comparison {
@@ -29,6 +31,18 @@ pub(in crate::driver::rebuild) struct Comparison {
     judged: Vec<Ends>,
     lost: Partitions,
     causes: BTreeSet<String>,
+    reach: Reach,
+}
+
+/// Where the rows of a key are read. Only a query across shards needs the grant REMOTE, so each shard is first judged by itself.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum Reach {
+    #[default]
+    OwnShard,
+    /// A key may have moved to another shard.
+    AllShards,
+    /// It may have, and the `rebuildUser` may not look there.
+    Denied,
 }
 
 impl Comparison {
@@ -43,9 +57,11 @@ impl Comparison {
             Vec::from_iter(self.causes.iter().map(String::as_str)).join(" and "),
             Vec::from_iter(self.lost.iter().map(String::as_str)).join(",")
         );
-        Err(Rule::Y13.blocks(ErrorCode::RowCountMismatch, message).remedied(
-            "To keep their present rows, list them in spec.backfill.keepPartitions. If the views are right, add LostHistory to spec.accept.",
-        ))
+        Err(Rule::Y13.blocks(ErrorCode::RowCountMismatch, message).remedied(if self.reach == Reach::Denied {
+            "If the source was rebalanced, run what `grants --rebalance` prints and start again, so that moved keys are found. Otherwise list these partitions in spec.backfill.keepPartitions, or add LostHistory to spec.accept."
+        } else {
+            "To keep their present rows, list them in spec.backfill.keepPartitions. If the views are right, add LostHistory to spec.accept."
+        }))
     }
 
     /// The user may have corrected the tables.
@@ -55,7 +71,8 @@ impl Comparison {
         }
     }
 
-    /// Does nothing if the user has accepted the loss. The candidate must have every source row behind the target's parts in this snapshot.
+    /// Does nothing if the user has accepted the loss. The candidate must have every source row behind the target's parts in this snapshot,
+    /// apart from the tails.
     pub(in crate::driver::rebuild) async fn compare(
         &mut self,
         run: &Run<'_, impl RebuildPort>,
@@ -69,28 +86,104 @@ impl Comparison {
         if !self.verdict(run)? {
             *self = Self { corrections: run.record.corrections, ..Self::default() };
         }
+        if run.record.variant.links_groups() {
+            self.reach = Reach::AllShards;
+        }
+        let mut found = self.search(run, method, copiers, pace).await?;
+        if !found.is_empty() && self.reach == Reach::OwnShard && copiers.len() > 1 {
+            self.reach = Reach::AllShards;
+            found = self.search(run, method, copiers, pace).await?;
+        }
+        let is_final = found.is_empty() || !lacks_tails(run, method).await?;
+        self.judged = copiers.iter().map(|it| it.tables.old.parts.ends.clone()).collect();
+        for Tally { partition, hash, .. } in found {
+            let cause = Loss::ALL.get(hash as usize);
+            if is_final || cause == Some(&Loss::Expiring) {
+                self.causes.extend(cause.map(Loss::to_string));
+                self.lost.insert(partition);
+            } else {
+                // The missing rows may be in a tail, so the pause judges this partition again.
+                self.judged.iter_mut().for_each(|ends| _ = ends.remove(&partition));
+            }
+        }
+        Ok(self.verdict(run).map(drop)?)
+    }
+
+    /// Finds the losses among the keys of the parts that are not judged yet.
+    async fn search(
+        &mut self,
+        run: &Run<'_, impl RebuildPort>,
+        method: &Method,
+        copiers: &[Copier<'_>],
+        pace: &mut Pace,
+    ) -> Step<Vec<Tally>> {
+        let all_shards =
+            if self.reach == Reach::AllShards { across(run, copiers).await? } else { Vec::new() };
+        let mut found = Vec::new();
         for (at, copier) in copiers.iter().enumerate() {
             let (old, judged) = (&copier.tables.old.parts, self.judged.get(at));
             let start = |id: &String| judged.and_then(|it| it.get(id)).copied().unwrap_or(0);
             let ranges = Ranges::from_iter(old.ends.iter().map(|(id, end)| (id.clone(), start(id)..*end)));
             let new_rows = Size::of(ranges.iter().flat_map(|(id, range)| old.within(id, range))).rows;
             let effort = pace.effort(run.throttle().filter(|_| judged.is_none()));
-            if new_rows == 0 {
+            // The first query also reads this shard's sources, whose results may be on other shards.
+            if new_rows == 0 && (judged.is_some() || all_shards.is_empty()) {
                 continue;
             }
-            let all_rows = old.rows() + copier.parts().new.rows();
-            let reader = Reader { port: run.port, method, server: copier.server };
+            let read = if all_shards.is_empty() { &copiers[at..=at] } else { copiers };
+            let all_rows =
+                read.iter().map(|it| it.tables.old.parts.rows() + it.tables.new.parts.rows()).sum();
+            let (reader, now_seconds) =
+                (Reader { port: run.port, method, server: copier.server }, copier.server.now_seconds());
             for keys in queries(judged.map(|_| new_rows), all_rows, effort) {
-                let question =
-                    Question::Lost { ranges: ranges.clone(), keys, now_seconds: copier.server.now_seconds() };
-                let failed = |it: Failure| pace.failed("the comparison with the target", copier.server, it);
-                let found = reader.read(question, effort).await.map_err(failed)?;
-                let causes = found.iter().filter_map(|it| Loss::ALL.get(it.hash as usize));
-                self.causes.extend(causes.map(Loss::to_string));
-                self.lost.extend(found.into_iter().map(|it| it.partition));
+                let ask = |across| {
+                    reader.read(Question::Lost { ranges: ranges.clone(), keys, now_seconds, across }, effort)
+                };
+                let mut answer = ask(all_shards.get(at).cloned()).await;
+                if !all_shards.is_empty()
+                    && answer
+                        .as_ref()
+                        .is_err_and(|it| it.error.is_among(&[ACCESS_DENIED, AUTHENTICATION_FAILED]))
+                {
+                    self.reach = Reach::Denied;
+                    answer = ask(None).await;
+                }
+                found.extend(
+                    answer.map_err(|it| pace.failed("the comparison with the target", copier.server, it))?,
+                );
             }
         }
-        self.judged = copiers.iter().map(|it| it.tables.old.parts.ends.clone()).collect();
-        Ok(self.verdict(run).map(drop)?)
+        Ok(found)
     }
+}
+
+/// Prepares a query over all shards for each copier. There are none unless each shard has its own rows.
+async fn across(run: &Run<'_, impl RebuildPort>, copiers: &[Copier<'_>]) -> Step<Vec<Across>> {
+    let names = &run.record.names;
+    let members = members(run.port, names).await?.members;
+    let shards = BTreeMap::from_iter(members.iter().map(|it| (&it.server_uuid, u64::from(it.shard))));
+    let own = Vec::from_iter(copiers.iter().filter_map(|it| shards.get(&it.server.uuid).copied()));
+    if BTreeSet::from_iter(&own) != BTreeSet::from_iter(shards.values())
+        || BTreeSet::from_iter(&own).len() != copiers.len()
+    {
+        return Ok(Vec::new());
+    }
+    // Such a query may read any replica.
+    sync_all(run.port, &run.record, &Pair::all(names, &run.snapshot().await)?).await?;
+    let ends = own.iter().zip(copiers).map(|(shard, it)| (*shard, it.tables.old.parts.ends.clone()));
+    Ok(own
+        .iter()
+        .map(|shard| Across { cluster: names.cluster.clone(), shard: *shard, ends: ends.clone().collect() })
+        .collect())
+}
+
+/// Whether a source has rows that the copy may have left for the pause.
+async fn lacks_tails(run: &Run<'_, impl RebuildPort>, method: &Method) -> Step<bool> {
+    if run.record.stage == Stage::Paused {
+        return Ok(false);
+    }
+    let snapshot = run.snapshot().await;
+    let is_of_parts = |id: &&str| !method.copies(id) && method.of_partition(id).unit != Unit::Block;
+    let mut each = run.record.groups.iter().zip(Copier::all(&run.record, &snapshot)?);
+    Ok(each.any(|(group, copier)| uncopied(group, &copier.source).keys().any(is_of_parts)))
 }

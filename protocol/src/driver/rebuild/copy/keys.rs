@@ -28,8 +28,12 @@ struct Search {
     effort: Effort,
 }
 
-/// Gives each group's goal as far as it is scanned.
-pub(super) async fn scan(round: &mut Round<'_, '_, impl RebuildPort>, goals: &[Ends]) -> Step<Vec<Ends>> {
+/// Gives each group's goal as far as it is scanned. `committed` has the goals with their tails.
+pub(super) async fn scan(
+    round: &mut Round<'_, '_, impl RebuildPort>,
+    goals: &[Ends],
+    committed: &[Ends],
+) -> Step<Vec<Ends>> {
     let (method, copiers) = (round.method, round.copiers);
     if method.scans.is_empty() {
         return Ok(goals.to_vec());
@@ -40,12 +44,14 @@ pub(super) async fn scan(round: &mut Round<'_, '_, impl RebuildPort>, goals: &[E
         };
         goals[at].iter().map(|(id, end)| (id.clone(), below(id, *end))).collect()
     };
+    // A rebalance scans the tails too, so that it does not pause the inserts only to fail.
+    let reach = if method.variant.crosses_shards() { committed } else { goals };
     let mut searches = Vec::new();
     for (at, group) in round.run.record.groups.iter().enumerate() {
         let has_rows = |below: &Ends| Chunk::all(group, below).parts(&copiers[at].source).next().is_some();
         // A scan compares new rows with the candidate, so it waits until all rows of the last scan are copied.
-        if group.sliced.is_none() && !has_rows(&scanned(at, group)) && has_rows(&goals[at]) {
-            searches.push(Search::new(round, at, &goals[at]));
+        if group.sliced.is_none() && !has_rows(&scanned(at, group)) && has_rows(&reach[at]) {
+            searches.push(Search::new(round, at, &reach[at]));
         }
     }
     // Across shards, shares cover the rows of every group. The first search runs them, so that its failure is seen first.

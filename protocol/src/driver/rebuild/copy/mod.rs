@@ -14,7 +14,7 @@ use super::port::RebuildPort;
 use super::run::Run;
 use super::stop::Step;
 use crate::observation::parts::Ends;
-use crate::rebuild::chunk::{Chunk, Size, border_below, left};
+use crate::rebuild::chunk::{Across, Chunk, Size, border_below, left};
 use crate::rebuild::method::Method;
 use crate::rebuild::tails::Tails;
 use crate::record::rebuild::{Group, Stage};
@@ -79,6 +79,7 @@ impl CopyState {
         if self.cleaner.delete_unproved(round, &mut self.tails).await? {
             return Ok(RoundEnd::Behind);
         }
+        let committed = goals.clone();
         let tail_bytes = leave_the_tails(round, &self.tails, &mut goals);
         if round.run.record.stage != Stage::Paused {
             self.tail_bytes = tail_bytes;
@@ -93,7 +94,7 @@ impl CopyState {
             round.method = method;
             let mut goals = goals.clone();
             goals.iter_mut().for_each(|goal| goal.retain(|id, _| method.copies(id)));
-            let scanned = keys::scan(round, &goals).await?;
+            let scanned = keys::scan(round, &goals, &committed).await?;
             transfer::copy_and_prove(round, next_chunks(round, &scanned)).await?;
             show_progress(round.run, round.pace, copiers);
             if next_chunks(round, &goals).iter().any(Option::is_some) {
@@ -145,10 +146,27 @@ fn next_chunks(round: &Round<'_, '_, impl RebuildPort>, goals: &[Ends]) -> Vec<O
     let limit = round.pace.limit(method, run.request.max_chunk_rows, run.throttle());
     // In a rebalance the others wait for the last slice, so that a lost one sets back no more than a part in each group.
     let is_slicing =
-        method.variant.crosses_shards() && run.record.groups.iter().any(|it| it.sliced.is_some());
+        run.record.variant.links_groups() && run.record.groups.iter().any(|it| it.sliced.is_some());
     let next = |(at, group): (usize, &Group)| {
         let chunk = Chunk::next(group, &round.copiers[at].source, &goals[at], method.unit, limit);
-        chunk.filter(|_| !is_slicing || group.sliced.is_some())
+        let chunk = chunk.filter(|_| !is_slicing || group.sliced.is_some())?;
+        Some(Chunk { rivals: rivals(round, goals, at, &chunk), ..chunk })
     };
     run.record.groups.iter().enumerate().map(next).collect()
+}
+
+/// Y-14: the parts that may reach the candidate before this chunk does, or together with it. A later row wins by itself.
+fn rivals(
+    round: &Round<'_, '_, impl RebuildPort>,
+    goals: &[Ends],
+    own: usize,
+    chunk: &Chunk,
+) -> Option<Across> {
+    let sharding = round.method.variant.rebalance().filter(|_| round.method.prefers_placed_rows())?;
+    let shard = |at: usize| round.method.shard_of(round.copiers[at].server);
+    let ends = round.run.record.groups.iter().zip(goals).enumerate().map(|(at, (group, goal))| {
+        let end = |id: &String| group.watermark(id).end.max(goal.get(id).copied().unwrap_or(0));
+        (shard(at), chunk.ranges.keys().map(|id| (id.clone(), end(id))).collect())
+    });
+    Some(Across { cluster: sharding.cluster.clone(), shard: shard(own), ends: ends.collect() })
 }

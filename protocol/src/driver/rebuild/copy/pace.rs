@@ -59,6 +59,7 @@ impl Pace {
         Limit {
             read: Size { rows: read(size.rows), bytes: read(size.bytes) },
             written: Size { rows: written(max_rows), bytes: written(throttled) },
+            whole_parts: method.feed.as_ref().is_some_and(|it| it.relates_rows),
         }
     }
 

@@ -5,12 +5,12 @@
 
 use super::round::Round;
 use crate::driver::rebuild::copier::Copier;
-use crate::driver::rebuild::failure::{Failure, result_of};
+use crate::driver::rebuild::failure::{Failure, hidden_rows, result_of};
 use crate::driver::rebuild::pair::sync;
 use crate::driver::rebuild::port::{Change, Effort, Question, RebuildPort, Tally};
 use crate::driver::rebuild::reader::Reader;
 use crate::driver::rebuild::stop::{Step, Stop};
-use crate::observation::parts::Parts;
+use crate::observation::parts::{Part, Parts};
 use crate::rebuild::changes::{is_candidate_intact, set_checkpoint};
 use crate::rebuild::chunk::{Chunk, Ranges, Size, scaled};
 use crate::rebuild::method::Method;
@@ -126,6 +126,12 @@ async fn prove(
                 Ok(read) => read,
                 Err(failure) => return Err(round.failed("the copy", it.group, &it.chunk, *failure).await),
             };
+            let fed: u64 = read.iter().filter(|row| row.of_hour().is_some()).map(|row| row.rows).sum();
+            if round.method.has_uncompared_source()
+                && fed < it.rows_at_least(round.method, &after[it.group].source)
+            {
+                return Err(hidden_rows(&round.method.mapping.old.name).into());
+            }
             bytes = bytes.max(it.bytes(round.method, &round.run.record.groups[it.group], read));
             batch.read.extend(read.clone());
         }
@@ -202,8 +208,27 @@ impl<'a> Transfer<'a> {
         scaled(size.bytes, rows, size.rows)
     }
 
+    /// Counts the rows of the parts that the chunk has read in full, and that were there before and after it.
+    fn rows_at_least(&self, method: &Method, now: &Parts) -> u64 {
+        let is_certain = |part: &&Part| {
+            let range = &self.chunk.ranges[&part.partition];
+            (method.mirrors() || !(part.spans(range.start) || part.spans(range.end)))
+                && !part.is_masked
+                && !now.patches.contains_key(&part.partition)
+                && now.of(&part.partition).contains(part)
+        };
+        match &self.chunk.slice {
+            Some(slice) if is_certain(&&slice.part) => slice.offsets.end - slice.offsets.start,
+            Some(_) => 0,
+            None => Size::of(self.chunk.parts(self.source).filter(is_certain)).rows,
+        }
+    }
+
+    /// With rivals, the parts of the other shards may have changed.
     fn has_the_same_parts(&self, now: &Parts) -> bool {
-        self.chunk.parts(self.source).eq(self.chunk.parts(now)) && self.source.mutations == now.mutations
+        self.chunk.rivals.is_none()
+            && self.chunk.parts(self.source).eq(self.chunk.parts(now))
+            && self.source.mutations == now.mutations
     }
 }
 
@@ -243,6 +268,8 @@ impl<'a> Batch<'a> {
             chunk.commit(&mut groups[*group], source, after[*group].parts().new);
         }
         if method.feed.is_some() {
+            // The ledgers of linked groups count together, so the first one takes all sums.
+            groups[self.groups.clone()].iter_mut().for_each(|group| _ = group.ledger.get_or_insert_default());
             let ledger = groups[self.groups.start].ledger.get_or_insert_default();
             ledger.fed.add(self.read.iter().filter_map(Tally::of_hour));
             ledger.results.add(self.stored.iter().filter_map(Tally::of_hour));

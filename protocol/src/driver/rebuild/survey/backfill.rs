@@ -1,32 +1,32 @@
 //! Y-12: finds the views of a backfill, and what refuses them.
 
+use super::history::guarded_history;
 use super::scene::{Scene, listed};
 use super::writers::Writers;
 use crate::admission::activity::{ActivityAnswer, Inlets};
 use crate::driver::rebuild::failure::refused as failed;
 use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::{Description, Question, RebuildPort};
-use crate::driver::rebuild::query_log::SurveyedLogs;
-use crate::driver::rebuild::reader::Reader;
+use crate::driver::rebuild::reader::{NOT_DETERMINISTIC, Reader};
 use crate::driver::rebuild::request::Request;
 use crate::observation::rebuild::{Server, SnapshotRequest, Table};
-use crate::rebuild::backfill::history::History;
-use crate::rebuild::backfill::{Backfill, View, check_text, query, refused};
+use crate::rebuild::backfill::{Backfill, View, all_at_once, check_text, query, refused};
 use crate::rebuild::method::Method;
+use crate::rebuild::side::Structure;
+use crate::rebuild::sources;
 use crate::rebuild::storage::Storage;
-use crate::rebuild::{Risk, sources};
 use crate::record::rebuild::Route;
+use crate::sql::distributed::Distributed;
 use crate::sql::parse::TableName;
+use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
-use crate::types::finding::Finding;
+use crate::types::finding::{Finding, Severity};
 use crate::types::rule::Rule;
-use crate::types::server_error::QueryError;
+use crate::types::server_error::{QueryError, SYNTAX_ERROR};
 use std::collections::BTreeSet;
 
 /// The pause copies a remainder for each.
 const VIEWS_MAX: usize = 16;
-const KEEP_TOO: &str =
-    "To keep the present values of some partitions, list them in spec.backfill.keepPartitions as well.";
 
 /// The views that write to the target.
 pub(super) fn routes(
@@ -46,16 +46,22 @@ pub(super) fn routes(
             continue;
         }
         request.check_access("backfill", view)?;
-        if !inlets.after(view).any(|it| inlets.is_end(it)) {
-            let why = "it writes through a Distributed or Buffer table; let it write to the local table";
-            return Err(refused(view, why));
+        let through = inlets.after(view).find(|it| !inlets.is_end(it));
+        if let Some(table) = through {
+            let is_distributed =
+                forwarders.iter().any(|it| it.name == *table && Distributed::of_engine(&it.clause).is_some());
+            if !is_distributed || inlets.after(view).count() > 1 {
+                let why = "it writes through a Buffer table or the like, or not the same way on every server; let it write to the local table";
+                return Err(refused(view, why));
+            }
+            request.check_access("backfill", table)?;
         }
         let mut triggers = activity.members.iter().flat_map(|it| &it.triggers);
         let (source, _) = triggers.find(|(_, fired)| fired == view).ok_or_else(|| {
             refused(view, "no insert fires it; a refreshable view needs SYSTEM REFRESH VIEW instead")
         })?;
         request.check_access("backfill", source)?;
-        routes.insert(Route { view: view.clone(), source: source.clone() });
+        routes.insert(Route { view: view.clone(), source: source.clone(), through: through.cloned() });
     }
     let message = match routes.len() {
         0 => "backfill: no materialized view writes to the target; first create one with TO, on every server"
@@ -68,39 +74,99 @@ pub(super) fn routes(
     Err(Rule::Y12.blocks(ErrorCode::TargetInvalid, message))
 }
 
-/// Adds the views to the method.
+/// Adds the views to the method, or says all that refuses them. It gives the digests of their shardings.
 pub(super) async fn extend(
     scene: &Scene<'_, impl RebuildPort>,
     writers: &Writers<'_>,
     described: &mut Description,
     method: &mut Method,
-) -> Result<(), Finding> {
-    let (port, request, pairs) = (scene.port, scene.request, scene.pairs()?);
-    let server = pairs[0].server;
+) -> Result<Vec<Digest>, Finding> {
+    let (port, request, routes) = (scene.port, scene.request, scene.variant.routes());
+    let server = scene.pairs()?[0].server;
     let reader = Reader { port, method, server };
     let own_zone = reader.ask(Question::OwnZone).await.map_err(|it| reader.refused(it))?;
-    let mut views = Vec::new();
-    for (route, structure) in scene.variant.routes().iter().zip(&described.others) {
-        let (text, source) = everywhere(route, &pairs)?;
-        check_text(route, text, &method.mapping.old.name)?;
-        let output = port.output(&server.uuid, text).await.map_err(|it| unusable(&route.view, server, it))?;
-        let mut zones = writers.zones_of(&route.view, &scene.inlets);
-        zones.extend(own_zone.iter().map(|it| it.partition.clone()));
-        views.push(View { route, text, source, structure, output, zones });
-    }
-    let backfill = Backfill {
+    let mut backfill = Backfill {
         kept: &request.variant.backfill().cloned().unwrap_or_default(),
         aggregates: &described.aggregates,
-        deduplicates: request.accepted.contains(&Risk::Deduplication),
+        accepted: &request.accepted,
+        refusals: Vec::new(),
     };
-    backfill.extend(method, &views)?;
+    let (mut views, mut distributed) = (Vec::new(), described.others.iter().skip(routes.len()));
+    for (route, structure) in routes.iter().zip(&described.others) {
+        let mut zones = writers.zones_of(&route.view, &scene.inlets);
+        zones.extend(own_zone.iter().map(|it| it.partition.clone()));
+        let forwarded = route.through.as_ref().and_then(|_| distributed.next());
+        match read_view(scene, route, structure, forwarded, zones).await {
+            Ok(view) => views.push(view),
+            Err(why) if why.severity == Severity::Block => backfill.refusals.push(why),
+            Err(why) => return Err(why),
+        }
+    }
+    backfill.extend(method, &views);
+    let mut refusals = backfill.refusals;
+    if !refusals.is_empty() {
+        // These checks would otherwise come later, each with a message of its own.
+        refusals.extend(unsteady_functions(&Reader { port, method, server }).await?);
+        refusals.extend(writers.check(scene).err());
+    }
+    all_at_once(refusals)?;
     described.storage.values_mut().for_each(Storage::allow_for_growth);
     let columns =
         guarded_history(request, method).map(|it| it.uncompared.join(", ")).filter(|it| !it.is_empty());
     method.warnings.extend(columns.map(|it| format!("the history of these columns is not compared: {it}")));
     let unfired = "views that read the table are not fired, so these may need a backfill next";
     method.warnings.extend(listed(unfired, &scene.inlets.fed_by_end()));
-    Ok(())
+    method.each().filter_map(|it| it.variant.rebalance()).map(|it| scene.digest_of(it)).collect()
+}
+
+/// `structure` describes the view's source, and `forwarded` its Distributed table.
+async fn read_view<'a>(
+    scene: &'a Scene<'_, impl RebuildPort>,
+    route: &'a Route,
+    structure: &'a Structure,
+    forwarded: Option<&'a Structure>,
+    zones: BTreeSet<String>,
+) -> Result<View<'a>, Finding> {
+    let pairs = scene.pairs()?;
+    let (text, source) = everywhere(route, &pairs)?;
+    let Pair { server, tables } = pairs[0];
+    check_text(route, text, &tables.old.name)?;
+    let output =
+        scene.port.output(&server.uuid, text).await.map_err(|it| unusable(&route.view, server, it))?;
+    let mut through = None;
+    if let Some((name, forwarded)) = route.through.as_ref().zip(forwarded) {
+        let refuse =
+            |why: String| refused(&route.view, format!("it writes through {}, which {why}", name.table));
+        let sharding = scene.sharding(name, refuse).await?;
+        if let Some(why) = sharding.routing_objection(forwarded, Pair::first_of_groups(&pairs).len()) {
+            return Err(refuse(why));
+        }
+        through = Some((forwarded.columns.as_slice(), sharding));
+    }
+    Ok(View { route, text, source, structure, output, through, zones })
+}
+
+/// Gives a refusal for each function of a view that does not give a row the same result at any time.
+pub(super) async fn unsteady_functions(
+    reader: &Reader<'_, impl RebuildPort>,
+) -> Result<Vec<Finding>, Finding> {
+    let mut refusals = Vec::new();
+    for (_, feed) in reader.method.feeds() {
+        for function in &feed.functions {
+            match reader.try_function(function).await {
+                Err(NOT_DETERMINISTIC) => refusals.push(refused(
+                    &feed.view,
+                    format!(
+                        "it or a default of the target calls {function}(), which gives old rows another value today; take that value from a column of the source"
+                    ),
+                )),
+                // This is a keyword, or a function with a syntax of its own.
+                Ok(()) | Err(QueryError::Code(SYNTAX_ERROR)) => {}
+                Err(error) => return Err(unusable(&feed.view, reader.server, error)),
+            }
+        }
+    }
+    Ok(refusals)
 }
 
 /// The other tables that the views read, also through a plain view or a Distributed table.
@@ -109,6 +175,7 @@ pub(super) async fn lookups(scene: &Scene<'_, impl RebuildPort>) -> Result<Vec<T
     let own = sources::request(names, scene.variant.routes());
     let mut readers = Vec::from_iter(scene.snapshot.among(&own.others).iter().map(|(_, it)| (*it).clone()));
     let mut seen = BTreeSet::from_iter([own.others, own.sources, vec![own.target]].concat());
+    seen.extend(scene.variant.routes().iter().filter_map(|it| it.through.clone()));
     let mut found = BTreeSet::new();
     loop {
         let named = readers.iter().flat_map(|it| query::tables(&it.create_query));
@@ -123,69 +190,18 @@ pub(super) async fn lookups(scene: &Scene<'_, impl RebuildPort>) -> Result<Vec<T
     }
 }
 
-fn guarded_history<'a>(request: &Request, method: &'a Method) -> Option<&'a History> {
-    method.variant.backfill().filter(|_| request.guards_history()).map(|it| &it.history)
-}
-
-/// Y-13: finds a loss of history that the comparison of totals could miss. As far as that comparison can still name the partitions
-/// to keep, the loss only holds back the pause.
-pub(super) async fn check_history(
-    scene: &Scene<'_, impl RebuildPort>,
-    logs: &mut SurveyedLogs,
-    writers: &Writers<'_>,
-    method: &Method,
-) -> Result<Option<Finding>, Finding> {
-    let Scene { port, request, .. } = scene;
-    let Some(history) = guarded_history(request, method) else { return Ok(None) };
-    let logged = writers.logged.as_ref().filter(|_| history.kept.is_empty());
-    let direct_insert = logged.and_then(|it| writers.inflow.past_the_views(it));
-    if history.uncompared.is_empty() || (history.has_sum && !history.kept.is_empty()) {
-        return Ok(direct_insert);
-    }
-    let ask = sources::request(&request.names, scene.variant.routes());
-    let replaces_rows =
-        |pair: &Pair<'_>| pair.tables.old.parts.list.iter().any(|it| !history.kept.contains(&it.partition));
-    let copiers = Pair::first_of_groups(&scene.pairs()?);
-    for Pair { server, tables } in copiers.into_iter().filter(replaces_rows) {
-        if tables.old.keeper_path.is_none() && !logs.created_seconds.contains_key(&server.uuid) {
-            let seconds = port.logged_creation(&server.uuid, &tables.old.name).await?;
-            logs.created_seconds.insert(server.uuid.clone(), seconds);
-        }
-        for (own, feed) in method.feeds() {
-            let Some(source) = server.named(&own.mapping.old.name) else { continue };
-            let mut past = port.past(&server.uuid, &feed.view, source, tables.old).await?;
-            past.target_seconds =
-                logs.created_seconds.get(&server.uuid).copied().unwrap_or(past.target_seconds);
-            // A partition that Keeper has listed has a part on some replica by now.
-            let snapshot = port.snapshot(&ask).await.whole()?;
-            let mut replicas = snapshot.among(std::slice::from_ref(&source.name));
-            replicas.retain(|(its, table)| its.group_of(table) == server.group_of(source));
-            let replicas = Vec::from_iter(replicas.into_iter().map(|(_, table)| table));
-            let Some(sign) = past.sign(&replicas, &feed.expiry, server.now_seconds()) else { continue };
-            let message = format!(
-                "backfill: {} has lost rows through {sign}; add LostHistory to spec.accept if these columns may lose what they have counted of them: {}",
-                source.name.table,
-                history.uncompared.join(", ")
-            );
-            let why = Rule::Y13.blocks(ErrorCode::RowCountMismatch, message).remedied(KEEP_TOO);
-            return if history.has_sum { Ok(direct_insert.or(Some(why))) } else { Err(why) };
-        }
-    }
-    Ok(direct_insert)
-}
-
 /// The query and the source, if all servers agree in them.
 fn everywhere<'a>(route: &Route, pairs: &[Pair<'a>]) -> Result<(&'a str, &'a Table), Finding> {
-    let Route { view, source: name } = route;
+    let Route { view, source: name, .. } = route;
     let on = |server: &'a Server| {
         let text = server.named(view).and_then(|it| query::text_of(&it.create_query));
         let missing = format!("it or its source is missing on {}; create both on every server", server.label);
         text.zip(server.named(name)).ok_or_else(|| refused(view, missing))
     };
     let (text, source) = on(pairs[0].server)?;
-    if source.engine.trim_start_matches("Replicated") != "MergeTree" {
+    if !source.engine.ends_with("MergeTree") {
         let why = format!(
-            "its source {} is a {} table, which does not keep the inserted rows; let the view read a plain MergeTree",
+            "its source {} is a {} table, which does not keep the inserted rows; let the view read a local MergeTree table that has them",
             name.table, source.engine
         );
         return Err(refused(view, why));

@@ -1,11 +1,18 @@
 //! What a survey reads first: the two tables, and everything through which rows reach the target.
 
 use crate::admission::activity::{ActivityAnswer, Inlets};
+use crate::admission::distribution::LayoutAsk;
+use crate::driver::ports::Catalog;
+use crate::driver::rebuild::copier::members;
 use crate::driver::rebuild::pair::Pair;
+use crate::driver::rebuild::port::RebuildPort;
 use crate::driver::rebuild::request::Request;
-use crate::observation::rebuild::TableSnapshot;
+use crate::observation::rebuild::{SnapshotRequest, TableSnapshot};
+use crate::observation::unread::read_failures;
+use crate::rebuild::rebalance::Sharding;
 use crate::record::rebuild::{Backfilling, Variant};
 use crate::sql::parse::TableName;
+use crate::types::canonical::Digest;
 use crate::types::finding::Finding;
 use std::collections::BTreeSet;
 
@@ -23,6 +30,32 @@ pub(super) struct Scene<'a, P> {
 impl<P> Scene<'_, P> {
     pub(super) fn pairs(&self) -> Result<Vec<Pair<'_>>, Finding> {
         Pair::all(&self.request.names, &self.snapshot)
+    }
+}
+
+impl<P: RebuildPort> Scene<'_, P> {
+    /// Reads where this Distributed table sends the target's rows. `refused` completes a text that continues "the table …".
+    pub(super) async fn sharding(
+        &self,
+        distributed: &TableName,
+        refused: impl FnOnce(String) -> Finding,
+    ) -> Result<Sharding, Finding> {
+        let names = &self.request.names;
+        let inventory = members(self.port, names).await?;
+        let ask = LayoutAsk {
+            cluster: names.cluster.clone(),
+            database: distributed.database.clone(),
+            distributed: distributed.table.clone(),
+            candidate: names.candidate.clone(),
+        };
+        let layouts = self.port.catalog().layouts(&ask).await;
+        read_failures(&layouts.failures).map_or(Ok(()), Err)?;
+        Sharding::of(distributed, &SnapshotRequest::of(names).target, &inventory, &layouts).map_err(refused)
+    }
+
+    pub(super) fn digest_of(&self, sharding: &Sharding) -> Result<Digest, Finding> {
+        let copiers = Pair::first_of_groups(&self.pairs()?);
+        Ok(sharding.digest(&copiers.iter().map(|it| (it.group().old, &it.server.uuid)).collect()))
     }
 }
 

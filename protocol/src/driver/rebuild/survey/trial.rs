@@ -1,7 +1,7 @@
 //! Y-1: what is checked only before the start. Each query runs over no rows, so that a rebuild does not copy for a day to learn that
 //! it cannot run.
 
-use super::backfill::unusable;
+use super::backfill::{unsteady_functions, unusable};
 use crate::driver::rebuild::failure::refused;
 use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::{Comparison, Effort, Keys, Merging, Question, RebuildPort};
@@ -15,12 +15,10 @@ use crate::rebuild::mapping::invalid_expression;
 use crate::rebuild::method::Method;
 use crate::rebuild::{backfill, rebalance};
 use crate::record::rebuild::Variant;
-use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
-use crate::types::server_error::QueryError::Code;
-use crate::types::server_error::{QueryError, SYNTAX_ERROR};
+use crate::types::server_error::QueryError;
 
 pub(super) fn check_candidate(pairs: &[Pair<'_>]) -> Result<(), Finding> {
     if let Some((server, new)) = pairs.iter().map(Pair::candidate).find(|(_, new)| new.parts.rows() > 0) {
@@ -47,7 +45,9 @@ pub(super) async fn try_everything(
     match &request.variant {
         Variant::Plain => {}
         Variant::Backfill(_) => try_views(reader).await?,
-        Variant::Rebalance(distributed) => try_sharding(reader, distributed).await?,
+        Variant::Rebalance(distributed) => {
+            try_sharding(reader, |why| rebalance::refused(distributed, why)).await?;
+        }
     }
     if request.guards_history() {
         try_comparison(reader).await?;
@@ -62,30 +62,24 @@ pub(super) async fn try_everything(
 
 /// Y-12: each view's query must run over a chunk, and give a row the same result at any time.
 async fn try_views(reader: &Reader<'_, impl RebuildPort>) -> Result<(), Finding> {
+    backfill::all_at_once(unsteady_functions(reader).await?)?;
     for (method, feed) in reader.method.feeds() {
-        let reader = Reader { method, ..*reader };
-        let unusable = |error: QueryError| unusable(&feed.view, reader.server, error);
-        for function in &feed.functions {
-            match reader.try_function(function).await {
-                Err(NOT_DETERMINISTIC) => {
-                    let why = format!(
-                        "it or a default of the target calls {function}(), which gives old rows another value today; take that value from a column of the source"
-                    );
-                    return Err(backfill::refused(&feed.view, why));
-                }
-                // This is a keyword, or a function with a syntax of its own.
-                Ok(()) | Err(Code(SYNTAX_ERROR)) => {}
-                Err(error) => return Err(unusable(error)),
-            }
+        let own = Reader { method, ..*reader };
+        own.ask(Question::Source(Chunk::default()))
+            .await
+            .map_err(|it| unusable(&feed.view, own.server, it))?;
+        if method.variant.crosses_shards() {
+            try_sharding(&own, |why| backfill::refused(&feed.view, format!("its Distributed table {why}")))
+                .await?;
         }
-        reader.ask(Question::Source(Chunk::default())).await.map_err(unusable)?;
     }
     Ok(())
 }
 
 /// Y-13: the keys and totals of the target must be comparable with those of the candidate.
 async fn try_comparison(reader: &Reader<'_, impl RebuildPort>) -> Result<(), Finding> {
-    let question = Question::Lost { ranges: Ranges::new(), keys: Keys::OfNewRows, now_seconds: 0 };
+    let question =
+        Question::Lost { ranges: Ranges::new(), keys: Keys::OfNewRows, now_seconds: 0, across: None };
     let Err(error) = reader.ask(question).await else { return Ok(()) };
     if error.is_transient() {
         return Err(reader.refused(error));
@@ -97,10 +91,13 @@ async fn try_comparison(reader: &Reader<'_, impl RebuildPort>) -> Result<(), Fin
 }
 
 /// Y-14: the sharding key must be deterministic, and the `rebuildUser` must reach the other shards.
-async fn try_sharding(reader: &Reader<'_, impl RebuildPort>, distributed: &TableName) -> Result<(), Finding> {
+async fn try_sharding(
+    reader: &Reader<'_, impl RebuildPort>,
+    refuse: impl Fn(&str) -> Finding,
+) -> Result<(), Finding> {
     let why = "has a sharding key that is neither deterministic nor rand(); choose another key";
     let unusable = |error: QueryError| match error {
-        NOT_DETERMINISTIC => rebalance::refused(distributed, why),
+        NOT_DETERMINISTIC => refuse(why),
         _ => refused("a query over all shards", &reader.server.label, error),
     };
     if let Some(key) = reader.method.variant.rebalance().and_then(|it| it.key.as_ref()) {

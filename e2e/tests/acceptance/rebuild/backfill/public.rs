@@ -1,0 +1,202 @@
+//! Under inserts, each of the public shapes must give its readers the same answers as a table whose views were there from the start.
+
+use super::schemas::{FLOWS, LOCAL, MONTHLY, PLAIN_SESSIONS, SESSIONS, SHORTENED, Schema};
+use crate::rebuild::trial::{
+    Trial, error_names, has_outcome, play_selected, same_rows, stops_with, warns_of,
+};
+use crate::stage::{Stage, expect};
+use publication_e2e::Result;
+use publication_e2e::cluster::Lane;
+use publication_e2e::kafka::Kafka;
+use serde_json::{Value, json};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+const RISKS: [&str; 3] = ["LostHistory", "OtherBatches", "Deduplication"];
+
+// proves: Y-12, Y-13
+pub async fn local(s: &mut Stage) -> Result<()> {
+    s.allow_rebuilds(|_| {}).await?;
+    play_selected(s, LOCAL.map(|it| (it.name, it)), async |trial, schema| play(trial, schema, None).await)
+        .await
+}
+
+// proves: Y-12, Y-13
+pub async fn through_distributed(s: &mut Stage) -> Result<()> {
+    s.allow_rebuilds(|_| {}).await?;
+    s.grant_besides("--rebalance").await?;
+    let inputs = [&SESSIONS, &PLAIN_SESSIONS].map(|it| (it.name, it));
+    play_selected(s, inputs, async |trial, schema| play(trial, schema, None).await).await
+}
+
+// proves: Y-12
+pub async fn from_kafka(s: &mut Stage) -> Result<()> {
+    s.allow_rebuilds(|_| {}).await?;
+    let broker = Kafka::start(&s.env.work.subdir(&s.database)?).await?;
+    // The build of 24.8 that the tests use consumes nothing.
+    let address = Some(broker.address.as_str()).filter(|_| s.lane != Lane::V24_8);
+    play_selected(s, [(FLOWS.name, &FLOWS)], async |trial, schema| play(trial, schema, address).await).await
+}
+
+async fn play(trial: &Trial<'_>, schema: &Schema, broker: Option<&str>) -> Result<()> {
+    let mut client = Client::prepare(trial, schema).await?;
+    if let Some(broker) = broker {
+        let engine = format!(
+            "Kafka('{broker}', '{{db}}', 'all', 'JSONEachRow') SETTINGS kafka_flush_interval_ms = 1000"
+        );
+        trial
+            .sql(&format!("CREATE TABLE {{table}}_topic ({}) ENGINE = {engine}", schema.raw.columns))
+            .await?;
+        client.into = "_topic";
+        client.insert(20).await?;
+        trial.create_views("_raw", &["SELECT * FROM {table}_topic"]).await?;
+        client.wait_for_the_consumer().await?;
+    }
+    if schema.sharding_key.is_some() {
+        // Results stay queued unless the operator sends them, and would reach the new table a second time.
+        trial.sql_everywhere("SYSTEM STOP DISTRIBUTED SENDS {table}_all").await?;
+    }
+    trial.start_with_only(json!({"backfill": {}, "maxChunkRows": 500})).await?;
+    if !schema.risks.is_empty() {
+        let status = trial.outcome().await?;
+        let named = Vec::from_iter(RISKS.into_iter().filter(|risk| error_names(&status, risk)));
+        expect(&format!("the risks in {status}"), &named.as_slice(), &schema.risks)?;
+        trial.change(json!({"accept": schema.risks})).await?;
+    }
+    let status = client.inserts_until_an_outcome().await?;
+    has_outcome(&status, &["Succeeded"])?;
+    warns_of(&status, &[schema.warning])?;
+    client.insert(20).await?;
+    if broker.is_some() {
+        client.wait_for_the_consumer().await?;
+        trial.sql("DROP TABLE {table}_topic SYNC").await?;
+    }
+    client.judge().await
+}
+
+/// The daily rollup is busy, so only the pause can tell the rows that it lacks from those that are not copied yet.
+// proves: Y-13
+pub async fn lost_below_a_rollup(s: &mut Stage) -> Result<()> {
+    s.allow_rebuilds(|_| {}).await?;
+    let trial = &Trial::new(s, "thinned");
+    let mut client = Client::prepare(trial, &MONTHLY).await?;
+    trial.sql_with(0, "INSERT INTO {table} SELECT * FROM {table}_wanted", &[("log_queries", "0")]).await?;
+    trial.start_with_only(json!({"backfill": {}})).await?;
+    stops_with(&client.inserts_until_an_outcome().await?, "Blocked", "totals would shrink")?;
+    trial.remove().await
+}
+
+/// No sum of a ReplacingMergeTree can be compared, and the policy is gone before the next survey.
+// proves: Y-12
+pub async fn passing_row_policy(s: &mut Stage) -> Result<()> {
+    s.allow_rebuilds(|_| {}).await?;
+    let trial = &Trial::new(s, "filtered");
+    let mut client = Client::prepare(trial, &SHORTENED).await?;
+    trial.start(json!({"backfill": {}, "accept": ["LostHistory"]})).await?;
+    trial.caught_up().await?;
+    trial.sql("CREATE ROW POLICY half ON {table}_raw USING id % 2 TO rebuilder").await?;
+    client.insert(400).await?;
+    stops_with(&trial.outcome().await?, "Blocked", "row policy")?;
+    trial.sql("DROP ROW POLICY half ON {table}_raw").await?;
+    trial.change(json!({"cutover": "Automatic"})).await?;
+    has_outcome(&trial.ending().await?, &["Succeeded"])?;
+    client.judge().await
+}
+
+struct Client<'a> {
+    trial: &'a Trial<'a>,
+    schema: &'a Schema,
+    into: &'static str,
+    rows: u64,
+    inserts: usize,
+}
+
+impl<'a> Client<'a> {
+    /// The target's views miss the first inserts, and those of `{table}_wanted` miss none.
+    async fn prepare(trial: &'a Trial<'a>, schema: &'a Schema) -> Result<Self> {
+        trial.create_rollup(schema.table, schema.raw).await?;
+        trial.create_beside("_wanted", schema.table).await?;
+        if let Some((table, query)) = schema.daily {
+            trial.create_beside("_daily", table).await?;
+            trial.create_views("_daily", &[query]).await?;
+        }
+        let mut client = Self { trial, schema, into: "_raw", rows: 0, inserts: 0 };
+        for (suffix, inserts) in [("_wanted", [700, 300]), ("", [100, 200])] {
+            client.create_views(suffix).await?;
+            for rows in inserts {
+                client.insert(rows).await?;
+            }
+        }
+        Ok(client)
+    }
+
+    async fn create_views(&self, suffix: &str) -> Result<()> {
+        let attribute = |key| {
+            format!(
+                "SELECT toDate(Timestamp) AS day, '{key}' AS key, Attributes['{key}'] AS value FROM {{table}}_raw"
+            )
+        };
+        let union = Vec::from_iter((0..17).map(attribute)).join(" UNION ALL ");
+        let views = Vec::from_iter(self.schema.views.iter().map(|it| it.replace("{union}", &union)));
+        let mut into = suffix.to_owned();
+        if let Some(key) = self.schema.sharding_key {
+            self.trial.distribute(suffix, key).await?;
+            into += "_all";
+        }
+        self.trial.create_views(&into, &Vec::from_iter(views.iter().map(String::as_str))).await
+    }
+
+    /// The servers take turns.
+    async fn insert(&mut self, rows: u64) -> Result<()> {
+        let insert = format!(
+            "INSERT INTO {{table}}{} WITH toDateTime('2026-01-31', 'UTC') + number * 7919 % 170003 AS t SELECT {} FROM numbers({}, {rows})",
+            self.into, self.schema.row, self.rows
+        );
+        self.inserts += 1;
+        self.trial.sql_on(self.inserts % self.trial.stage.env.cluster.members.len(), &insert).await?;
+        self.rows += rows;
+        Ok(())
+    }
+
+    async fn inserts_until_an_outcome(&mut self) -> Result<Value> {
+        let (trial, is_over) = (self.trial, AtomicBool::new(false));
+        let outcome = async {
+            let status = trial.watch("an outcome", |status| status["outcome"].is_string()).await;
+            is_over.store(true, Ordering::Relaxed);
+            status
+        };
+        let inserts = async {
+            while !is_over.load(Ordering::Relaxed) {
+                match self.insert(20).await {
+                    Err(error) if !error.to_string().contains("max_parts_in_total") => return Err(error),
+                    // This only limits the load.
+                    _ => tokio::time::sleep(Duration::from_millis(1_500)).await,
+                }
+            }
+            Ok(())
+        };
+        tokio::try_join!(outcome, inserts).map(|(status, ())| status)
+    }
+
+    async fn wait_for_the_consumer(&self) -> Result<()> {
+        let query = format!("SELECT sum(flows) FROM {{db}}.{}_wanted", self.trial.target);
+        self.trial.stage.everywhere_gives(&query, &self.rows.to_string()).await
+    }
+
+    async fn judge(&self) -> Result<()> {
+        let Self { trial, schema, .. } = self;
+        for table in
+            ["{table}_all", "{table}_wanted_all"].into_iter().filter(|_| schema.sharding_key.is_some())
+        {
+            trial.sql_everywhere(&format!("SYSTEM FLUSH DISTRIBUTED {table}")).await?;
+        }
+        trial.sync("{table}_wanted").await?;
+        let found = trial.read_everywhere(schema.read).await?;
+        let wanted = trial.read_everywhere(&schema.read.replace("{table}", "{table}_wanted")).await?;
+        for (member, (found, wanted)) in found.iter().zip(&wanted).enumerate() {
+            expect("whether the views have given no row", &wanted.is_empty(), &false)?;
+            same_rows(member, found.lines(), wanted.lines())?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,139 @@
+//! Y-14: the tables that must follow a rebalanced one, and whether they can.
+
+use super::scene::{Scene, listed};
+use crate::admission::activity::Inlets;
+use crate::driver::rebuild::port::RebuildPort;
+use crate::observation::rebuild::{Both, SnapshotRequest, Table};
+use crate::rebuild::Risk;
+use crate::rebuild::method::{Method, Terms};
+use crate::rebuild::rebalance::{Neighbours, Sharding};
+use crate::rebuild::side::{Family, Side, Structure};
+use crate::sql::parse::TableName;
+use crate::types::finding::Finding;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The status has room for 16 warnings.
+const LINES_MAX: usize = 9;
+const JUDGED_MAX: usize = 64;
+
+pub(super) async fn warnings(scene: &Scene<'_, impl RebuildPort>, sharding: &Sharding) -> Vec<String> {
+    let neighbours = sharding.neighbours(&scene.inlets, &scene.activity);
+    let mut all = Vec::from_iter(listed(
+        "inserts through these tables still follow another sharding key",
+        &neighbours.misrouting,
+    ));
+    all.extend(listed(
+        "local joins with these tables are wrong until you rebalance them too",
+        &neighbours.alike,
+    ));
+    let mut followers = &neighbours.alike | &fed(scene);
+    if sharding.weights.contains(&0) {
+        followers.extend(
+            neighbours.sharded.keys().filter(|it| it.database == scene.request.names.database).cloned(),
+        );
+    }
+    followers.retain(|it| !scene.inlets.is_end(it));
+    if followers.is_empty() {
+        return all;
+    }
+    let mut judged = Vec::from_iter(followers.iter().take(JUDGED_MAX).cloned());
+    // More tables lead into a view's target than into its source, so sources come first.
+    judged.sort_by_cached_key(|it| Inlets::of(it.clone(), &scene.activity.members).tables().count());
+    let lines = judge(scene, &neighbours, &judged).await;
+    let lines = lines
+        .unwrap_or_else(|why| vec![format!("the tables that must follow were not judged: {}", why.message)]);
+    let more = lines.len().saturating_sub(LINES_MAX) + followers.len() - judged.len();
+    all.extend(lines.into_iter().take(LINES_MAX));
+    all.extend((more > 0).then(|| format!("{more} more tables must follow")));
+    all
+}
+
+/// The tables that views fill on the shard of the target's rows, also through other tables.
+fn fed<P>(scene: &Scene<'_, P>) -> BTreeSet<TableName> {
+    let members = &scene.activity.members;
+    let forwards =
+        |table: &TableName| members.iter().flat_map(|it| &it.forwarders).any(|it| it.name == *table);
+    let (mut found, mut open) = (BTreeSet::new(), scene.inlets.fed_by_end());
+    while let Some(table) = open.pop_first().filter(|_| found.len() < JUDGED_MAX) {
+        if found.insert(table.clone()) && !forwards(&table) {
+            open.extend(Inlets::of(table, members).fed_by_end());
+        }
+    }
+    found
+}
+
+/// Gives a line for each table that would be refused, and then the command for each other one.
+async fn judge(
+    scene: &Scene<'_, impl RebuildPort>,
+    neighbours: &Neighbours,
+    followers: &[TableName],
+) -> Result<Vec<String>, Finding> {
+    let Scene { port, request, .. } = scene;
+    let ask = SnapshotRequest {
+        sources: followers.to_vec(),
+        ..SnapshotRequest::without_parts(&request.names, Vec::new())
+    };
+    let snapshot = port.snapshot(&ask).await.whole()?;
+    let distributed = followers.iter().filter_map(|it| Some(&neighbours.sharded.get(it)?.0));
+    let mut names = Vec::from_iter(followers.iter().chain(distributed).cloned());
+    names.retain(|it| request.check_access("rebalance", it).is_ok());
+    let structures =
+        BTreeMap::from_iter(names.iter().zip(port.describe(&request.names, &names).await?.others));
+    let (mut refusals, mut commands) = (Vec::new(), Vec::new());
+    for name in followers {
+        let replicas = snapshot.among(std::slice::from_ref(name));
+        let groups = BTreeSet::from_iter(replicas.iter().map(|(server, it)| server.group_of(it))).len();
+        // A table with one replica group has all its rows on every shard.
+        let has_to_move = |table: &Table| {
+            groups > 1 && !["Null", "Distributed", "Buffer", "Kafka"].contains(&table.engine.as_str())
+        };
+        let Some((_, table)) = replicas.first().filter(|(_, it)| has_to_move(it)) else { continue };
+        let shown = format!("{}.{}", name.database, name.table);
+        match movable(table, neighbours, &structures, groups) {
+            Err(why) => refusals.push(format!("{shown} must follow, and would be refused: {why}")),
+            Ok(side) => {
+                let mut risks =
+                    &request.accepted & &[Risk::MixedReads, Risk::LostInserts, Risk::RepeatedInserts].into();
+                risks.extend((side.family == Family::Replacing).then_some(Risk::Deduplication));
+                let risks = Vec::from_iter(risks.iter().map(Risk::to_string)).join(",");
+                let caveat = match side.family {
+                    Family::Collapsing => ", and only if no key has rows on two shards",
+                    _ if side.arbitrary_columns().is_some() => {
+                        ", and only if the rows of a key agree in the columns that are not summed"
+                    }
+                    _ => "",
+                };
+                commands
+                    .push(format!("next, unless it has moved{caveat}: rebalance {shown} --accept {risks}"));
+            }
+        }
+    }
+    Ok([refusals, commands].concat())
+}
+
+/// It fails if the table's definition stands against a rebalance.
+fn movable(
+    table: &Table,
+    neighbours: &Neighbours,
+    structures: &BTreeMap<&TableName, Structure>,
+    groups: usize,
+) -> Result<Side, String> {
+    let structure =
+        |name: &TableName| structures.get(name).ok_or("this namespace has no access to its database");
+    if table.engine == "MaterializedView" {
+        return Err("it is a view without TO; the command backfill prints how to give it a table".into());
+    }
+    let own = structure(&table.name)?;
+    let terms = Terms { dropped: &[], expressions: &BTreeMap::new(), deduplicates: false, runs_views: false };
+    let method =
+        Method::of(Both { old: table, new: table }, &Both { old: own.clone(), new: own.clone() }, terms)
+            .map_err(|why| why.message)?;
+    let (distributed, sharding) = neighbours
+        .sharded
+        .get(&table.name)
+        .ok_or("no Distributed table with a sharding key is over it; create one")?;
+    match sharding.objection(&method, structure(distributed)?, groups) {
+        Some(why) => Err(format!("{} {why}", distributed.table)),
+        None => Ok(method.mapping.old),
+    }
+}

@@ -1,0 +1,44 @@
+//! What the name of an aggregate function says, and which function the type of a column names.
+
+use super::side::Column;
+use crate::sql::data_type::Type;
+use std::collections::BTreeSet;
+
+/// The results of several blocks combine in the same way with and without these. All names here are in lower case.
+const NEUTRAL_COMBINATORS: [&str; 6] = ["simplestate", "state", "merge", "if", "ornull", "array"];
+const OTHER_COMBINATORS: [&str; 7] =
+    ["map", "distinct", "ordefault", "foreach", "resample", "argmin", "argmax"];
+
+/// The name of an aggregate function in lower case, without its parameters and its neutral combinators.
+pub(super) fn plain(function: &str) -> String {
+    let function = function.split('(').next().unwrap_or_default().trim().to_lowercase();
+    let shorter = NEUTRAL_COMBINATORS.iter().find_map(|it| function.strip_suffix(it));
+    shorter.map_or_else(|| function.replace("mappedarrays", "map").replace("withoverflow", ""), plain)
+}
+
+/// `known` has the server's aggregate functions, which it lists without combinators.
+pub(super) fn is_aggregate(function: &str, known: &BTreeSet<String>) -> bool {
+    let mut shorter =
+        NEUTRAL_COMBINATORS.iter().chain(&OTHER_COMBINATORS).filter_map(|it| function.strip_suffix(it));
+    known.contains(function) || shorter.any(|it| is_aggregate(it, known))
+}
+
+pub(super) fn adds_up(function: &str) -> bool {
+    ["sum", "count"].contains(&plain(function).as_str())
+}
+
+pub(super) fn is_state(column: &Column) -> bool {
+    Type::parse(&column.data_type).name == "AggregateFunction"
+}
+
+/// The function in an `AggregateFunction` or a `SimpleAggregateFunction`. A state's version may stand before it.
+pub(super) fn named_by(column: &Column) -> Option<String> {
+    let Type { aggregate, arguments, .. } = Type::parse(&column.data_type);
+    aggregate.or(arguments.into_iter().find(|it| is_state(column) && it.parse::<u32>().is_err()))
+}
+
+/// The function that gives the column's value over several rows. `function` is the one that has made its states or values.
+pub(super) fn over_rows(column: &Column, function: &str) -> String {
+    let (name, parameters) = function.split_at(function.find('(').unwrap_or(function.len()));
+    format!("{}{}{parameters}", name.trim(), if is_state(column) { "Merge" } else { "" })
+}

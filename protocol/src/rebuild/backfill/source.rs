@@ -1,0 +1,158 @@
+//! Y-12: a view has seen the rows as they were inserted, and a backfill sees what the source's merges have left of them.
+
+use super::grouping::Grouping;
+use super::query::{called, find, name};
+use super::select::{ALIASES_DEEP, Select};
+use crate::rebuild::aggregates::plain;
+use crate::rebuild::criteria::Aggregate;
+use crate::rebuild::mapping::Mapping;
+use crate::rebuild::side::{Column, Family, Side};
+use crate::sql::parse::{Token, parenthesised, render, split_list, tokenize};
+use crate::sql::quoting::identifier;
+
+/// These give the same result however often they see a value.
+const IDEMPOTENT: [&str; 7] = ["min", "max", "any", "uniq", "uniqexact", "uniqcombined", "groupuniq"];
+
+/// What merges do to the rows of a source.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Merged {
+    Never,
+    /// They combine the rows of a key, and the totals of these columns stay the same.
+    Summed(Vec<Aggregate>),
+    /// The target replaces the same rows as the source. So it does no harm if a row passes the view twice.
+    Mirrored,
+    /// Nothing adds up to the same total after a merge.
+    Otherwise,
+}
+
+/// One view over a source that merges rows.
+pub(super) struct Reading<'a> {
+    pub(super) source: &'a Side,
+    pub(super) select: &'a Select<'a>,
+    pub(super) grouping: &'a Grouping<'a>,
+    pub(super) mapping: &'a Mapping,
+}
+
+impl Reading<'_> {
+    pub(super) fn merged(&self) -> Merged {
+        match Aggregate::lasting_sums(self.source) {
+            _ if !self.source.merges_rows() => Merged::Never,
+            _ if self.source.family == Family::Replacing && self.is_exact() => Merged::Mirrored,
+            sums if sums.is_empty() => Merged::Otherwise,
+            sums => Merged::Summed(sums),
+        }
+    }
+
+    /// Whether the merged rows give the same table as the inserted ones.
+    pub(super) fn is_exact(&self) -> bool {
+        let is_simple = self.select.inner.is_empty()
+            && !self.selects_with("APPLY")
+            && !self.selects_with("REPLACE")
+            && self.select.relates_rows.is_none()
+            && self.reads_only_keys(self.select.clauses);
+        match self.source.family {
+            Family::Plain => true,
+            Family::Summing | Family::Aggregating if self.grouping.groups() => {
+                is_simple && self.select.expressions.iter().all(|it| self.only_merges(it))
+            }
+            Family::Summing | Family::Aggregating => is_simple && self.passes_sums_on(),
+            Family::Replacing => is_simple && self.mirrors().unwrap_or(false),
+            Family::Collapsing | Family::VersionedCollapsing => false,
+        }
+    }
+
+    fn selects_with(&self, word: &str) -> bool {
+        self.select.expressions.iter().any(|it| it.contains(&Token::Word(word.into())))
+    }
+
+    /// Whether the tokens begin with a column that a merge can change.
+    fn is_value(&self, tokens: &[Token]) -> bool {
+        let is_named = |it: &&Column| {
+            name(&tokens[0]).is_some_and(|own| it.name == own || it.name.split('.').next() == Some(own))
+        };
+        let is_key = |it: &Column| self.source.follows_from(&identifier(&it.name), &self.source.identity());
+        called(tokens).is_none() && !self.source.columns.iter().filter(is_named).all(is_key)
+    }
+
+    fn reads_only_keys(&self, tokens: &[Token]) -> bool {
+        !self.select.reaches(tokens, ALIASES_DEEP, &|it| self.is_value(it))
+    }
+
+    /// Whether the expression reads a value only to combine it as the source's merges do, and never counts rows.
+    fn only_merges(&self, tokens: &[Token]) -> bool {
+        let mut merged = 0;
+        for at in (0..tokens.len()).filter(|at| self.grouping.is_aggregate(&tokens[*at..])) {
+            let function = plain(called(&tokens[at..]).unwrap_or_default());
+            let first = parenthesised(&tokens[at + 1..]).unwrap_or_default();
+            // The first brackets of quantilesMerge(0.5)(state) have its parameters.
+            let arguments = tokens.get(at + first.len() + 3..).and_then(parenthesised).unwrap_or(first);
+            let column = self.bare(split_list(arguments)[0]);
+            if column.and_then(|it| self.source.merge_of(it)).as_ref() == Some(&function) {
+                merged += 1;
+            } else if self.source.family == Family::Summing || !IDEMPOTENT.contains(&function.as_str()) {
+                // A SummingMergeTree even loses keys, if their sums are all 0.
+                return false;
+            }
+        }
+        let reads_all = tokens.first().is_some_and(|it| *it == Token::Symbol('*') || it.is_word("COLUMNS"));
+        !reads_all && (0..tokens.len()).filter(|at| self.is_value(&tokens[*at..])).count() == merged
+    }
+
+    /// Whether a view without GROUP BY leaves the same merges to the target.
+    fn passes_sums_on(&self) -> bool {
+        let new = &self.mapping.new;
+        let fits = |column: &Column| match new.merge_of(column) {
+            None => self.reads_only_keys(&[Token::Quoted(column.name.clone())]),
+            Some(_) if self.mapping.inserted(&column.name).is_none() => column.default.is_empty(),
+            merge => self.origin(column).and_then(|it| self.source.merge_of(it)) == merge,
+        };
+        new.merges_rows() && new.stored_columns().into_iter().all(fits)
+    }
+
+    /// Whether each row becomes one row of a table with the same identity and version.
+    fn mirrors(&self) -> Option<bool> {
+        let (source, new) = (self.source, &self.mapping.new);
+        let multiplies = find(self.select.clauses, "JOIN").is_some() || self.selects_with("arrayJoin");
+        let key: Vec<String> = new.identity().iter().map(|it| self.on_source(it)).collect::<Option<_>>()?;
+        Some(
+            new.family == Family::Replacing
+                && !multiplies
+                && !self.grouping.groups()
+                && key.iter().all(|it| source.follows_from(it, &source.identity()))
+                && source.identity().iter().all(|it| source.follows_from(it, &key))
+                && new.version().map(|it| self.on_source(it)) == source.version().cloned().map(Some),
+        )
+    }
+
+    /// An expression over the target's columns with the source's names, if the view passes those columns on as they are.
+    fn on_source(&self, expression: &str) -> Option<String> {
+        let mut tokens = tokenize(expression)?;
+        for token in &mut tokens {
+            if let Token::Word(own) | Token::Quoted(own) = token
+                && let Some(column) = self.mapping.new.column(own)
+            {
+                own.clone_from(&self.origin(column).filter(|it| it.data_type == column.data_type)?.name);
+            }
+        }
+        Some(render(&tokens))
+    }
+
+    /// The source's column that fills this column of the target.
+    fn origin(&self, column: &Column) -> Option<&Column> {
+        self.mapping.inserted(&column.name)?;
+        let Some(expression) = self.select.aliases.get(column.name.as_str()) else {
+            return self.source.column(&column.name);
+        };
+        // Another alias of that name would hide the column.
+        self.bare(expression)
+            .filter(|it| it.name == column.name || !self.select.aliases.contains_key(it.name.as_str()))
+    }
+
+    fn bare(&self, expression: &[Token]) -> Option<&Column> {
+        match expression {
+            [only] | [_, Token::Symbol('.'), only] => self.source.column(name(only)?),
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,109 @@
+//! The risks that a backfill asks for, by the shape of a view.
+
+use super::*;
+use Risk::{Deduplication, LostHistory, OtherBatches};
+
+/// Each table has the columns `k`, `d`, `n` and `v`.
+fn table(engine: &str, key: &str) -> (Table, Structure) {
+    let table = Table {
+        name: TableName { database: "db".into(), table: "t".into() },
+        engine: engine.split('(').next().unwrap().into(),
+        engine_full: engine.into(),
+        create_query: "CREATE TABLE db.t (k UInt64)".into(),
+        ..Table::default()
+    };
+    let columns = ["k", "d", "n", "v"].map(|name| Column {
+        name: name.into(),
+        data_type: "UInt64".into(),
+        ..Column::default()
+    });
+    (table, Structure { columns: columns.into(), sorting_key: key.into(), ..Structure::default() })
+}
+
+fn refusals(source: &str, target: (&str, &str), text: &str) -> Vec<Finding> {
+    let ((source, structure), (target, own)) = (table(source, "k, d"), table(target.0, target.1));
+    let route = Route { view: TableName::default(), source: source.name.clone(), through: None };
+    let output = reads(text.split(" FROM").next().unwrap(), &own.columns).into_iter().cloned().collect();
+    let view = View {
+        route: &route,
+        text,
+        source: &source,
+        structure: &structure,
+        output,
+        through: None,
+        zones: [].into(),
+    };
+    let aggregates = &["sum", "count", "min", "max", "uniq", "avg"].map(str::to_owned).into();
+    let mut backfill = Backfill { kept: &[].into(), aggregates, accepted: &[].into(), refusals: Vec::new() };
+    let judged =
+        backfill.method(&view, &Side::of(&target, &own, ErrorCode::TargetInvalid).unwrap(), prefix(0));
+    backfill.refusals.into_iter().chain(judged.err()).collect()
+}
+
+// proves: Y-12
+#[test]
+fn a_view_needs_exactly_the_risks_of_its_shape() {
+    let (plain, sums, versions) = ("MergeTree", "SummingMergeTree(n)", "ReplacingMergeTree(v)");
+    let cases: [(_, _, _, &[Risk]); _] = [
+        (plain, (plain, "k, n"), "SELECT k, min(n) AS n FROM db.t GROUP BY k", &[]),
+        (plain, (plain, "k"), "SELECT k, uniq(n) AS n FROM db.t GROUP BY k", &[OtherBatches]),
+        (plain, (sums, "k, n"), "SELECT k, sum(n) AS n FROM db.t GROUP BY k", &[OtherBatches]),
+        (
+            plain,
+            (sums, "k"),
+            "SELECT k, sum(n) AS n FROM (SELECT n % 2 AS k, n FROM db.t UNION ALL SELECT d, n FROM db.t) GROUP BY k",
+            &[],
+        ),
+        (
+            plain,
+            (sums, "k"),
+            "SELECT k, n FROM (SELECT k, n FROM db.t UNION DISTINCT SELECT d, n FROM db.t)",
+            &[OtherBatches],
+        ),
+        (
+            plain,
+            (sums, "k"),
+            "SELECT k, n FROM (SELECT k, n FROM db.t UNION ALL SELECT DISTINCT d, n FROM db.t)",
+            &[OtherBatches],
+        ),
+        (
+            plain,
+            (plain, "k"),
+            "WITH e AS (SELECT k FROM db.t) SELECT e.k, u.e FROM e INNER JOIN db.u ON e.k = u.e",
+            &[],
+        ),
+        (
+            plain,
+            (plain, "k"),
+            "WITH e AS (SELECT k FROM db.t) SELECT k FROM e WHERE k IN (SELECT k + 1 FROM e)",
+            &[OtherBatches],
+        ),
+        (
+            plain,
+            (versions, "k"),
+            "SELECT k, count() AS n FROM db.t GROUP BY k",
+            &[OtherBatches, Deduplication],
+        ),
+        (sums, (sums, "k"), "SELECT k, sumIf(n, d > 1) AS n FROM db.t WHERE d < 9 GROUP BY k", &[]),
+        (sums, (sums, "k"), "SELECT k, n FROM db.t", &[]),
+        (sums, (plain, "k"), "SELECT k, min(d) AS v FROM db.t GROUP BY k", &[LostHistory]),
+        (sums, (sums, "k"), "SELECT k, * REPLACE (abs(n) AS n) FROM db.t", &[LostHistory]),
+        (sums, (sums, "k"), "SELECT k, 1 AS n FROM db.t", &[LostHistory]),
+        (sums, (plain, "k"), "SELECT k, n FROM db.t", &[LostHistory]),
+        (sums, (sums, "k"), "SELECT k, count() AS n FROM db.t GROUP BY k", &[LostHistory]),
+        (sums, (sums, "k"), "SELECT k, sumIf(n, n > 1) AS n FROM db.t GROUP BY k", &[LostHistory]),
+        (sums, (sums, "v"), "SELECT v, sum(n) AS n FROM db.t GROUP BY ALL", &[LostHistory]),
+        (sums, (sums, "k"), "WITH n > 1 AS big SELECT k, n FROM db.t WHERE big", &[LostHistory]),
+        (versions, (versions, "d, k"), "SELECT k, d, n + 1 AS n, v FROM db.t WHERE d > 1", &[]),
+        (versions, (versions, "k, d"), "SELECT k, d, v FROM db.t WHERE n > 1", &[LostHistory]),
+        (versions, (versions, "k, d"), "SELECT k, d, n AS v FROM db.t", &[LostHistory]),
+        (versions, (versions, "k, d, n"), "SELECT k, d, n, v FROM db.t", &[LostHistory]),
+        (versions, (sums, "k"), "SELECT k, uniq(n) AS n FROM db.t GROUP BY k", &[LostHistory, OtherBatches]),
+    ];
+    for (source, target, text, risks) in cases {
+        let found = refusals(source, target, text);
+        let endings = Vec::from_iter(found.iter().map(|it| it.message.rsplit(", or ").next().unwrap()));
+        let wanted = Vec::from_iter(risks.iter().map(|risk| format!("add {risk} to spec.accept")));
+        assert_eq!(endings, wanted, "{source} into {target:?}: {text}");
+    }
+}
