@@ -144,6 +144,18 @@ spec:
                       maxItems: 64
                       minItems: 1
                       type: array
+                    holdWriters:
+                      description: Makes writers wait during the switch of a rebuild, so that they get no error. It needs a `rebuildUser` in this entry, and ClickHouse 25.8.
+                      properties:
+                        workload:
+                          description: The ClickHouse workload that the writers have in their settings. All of its queries wait, whichever tables they use.
+                          maxLength: 63
+                          minLength: 1
+                          pattern: ^[A-Za-z][A-Za-z0-9_]*$
+                          type: string
+                      required:
+                      - workload
+                      type: object
                     namespaces:
                       description: Namespaces that this rule allows to publish. Defaults to the namespace of this PublicationCluster.
                       properties:

@@ -116,7 +116,7 @@ fn protocol_folders_import_only_earlier_ones() {
 #[test]
 fn files_of_the_rebuild_import_only_earlier_ones() {
     let order = "view port stop request journal run failure reader settings pair copier query_log survey \
-                 drain copy compare rehearsal fate creation start audit restoring lift pause steps";
+                 drain copy compare rehearsal fate creation start audit restoring opening lift closing pause steps";
     assert_order(
         "protocol/src/driver/rebuild",
         "crate::driver::rebuild::",
@@ -155,6 +155,7 @@ fn clickhouse_folders_import_only_earlier_ones() {
         "ddl",
         "authority",
         "catalog",
+        "workload",
         "rebuild",
         "records",
         "requests",

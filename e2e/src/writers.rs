@@ -55,6 +55,8 @@ pub struct Written {
     errors: BTreeSet<Option<i32>>,
     /// How often an insert was refused, and sent again.
     pub refusals: u64,
+    /// How long each insert has taken.
+    pub durations: Vec<Duration>,
 }
 
 /// Running writers. They end when this is dropped.
@@ -94,9 +96,11 @@ impl Writers {
                         id % 97,
                         clock(begun) - 60 * u64::from(is_late(id))
                     );
+                    let sent = Instant::now();
                     let answer = client.sql_with(&insert, settings).await;
                     {
                         let mut written = written.lock().unwrap_or_else(PoisonError::into_inner);
+                        written.durations.push(sent.elapsed());
                         match answer {
                             Ok(_) => drop(written.acknowledged.insert(id, table.clone())),
                             Err(Error::Sql { code: Some(code), .. }) if REFUSED.contains(&code) => {

@@ -38,7 +38,8 @@ pub mod rebuild {
     pub use crate::rebuild::backfill::Feed;
     pub use crate::rebuild::backfill::history::{History, Loss, Total};
     pub use crate::rebuild::backfill::losses::Past;
-    pub use crate::rebuild::chunk::{Chunk, Ranges, Slice};
+    pub use crate::rebuild::backfill::source::Merged;
+    pub use crate::rebuild::chunk::{Across, Chunk, Ranges, Slice};
     pub use crate::rebuild::criteria::{Aggregate, Content, Criteria, LAST_HOUR, hours};
     pub use crate::rebuild::identity::{Scan, Value};
     pub use crate::rebuild::mapping::{Inserted, Mapping, Source};
@@ -48,6 +49,7 @@ pub mod rebuild {
     pub use crate::rebuild::redesign::{Field, Redesign, Refusal};
     pub use crate::rebuild::side::{Column, Expiry, Family, Side, Structure};
     pub use crate::rebuild::storage::{Storage, Volume};
+    pub use crate::rebuild::workload::{Occupant, Scheduler, Traffic, Workload};
     pub use crate::rebuild::writers::{Profile, Writer};
     pub use crate::record::rebuild::{
         Compared, Ending, REBUILD_PREFIX, Rebuild, Stage, Variant, rebuild_key,

@@ -182,6 +182,7 @@ async fn gather(args: &Args) -> Result<Report, Failure> {
     if extras.backfill || extras.rebalance || extras.creates {
         report.statements.extend(for_each_rebuild_user(&client, &object, extras).await?);
     }
+    report.statements.extend(super::workload::for_object(&object, &report.user));
     if args.placement {
         report.statements.extend(for_placement(&object, &report.user));
     }

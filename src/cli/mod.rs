@@ -37,6 +37,7 @@ mod tables;
 mod target;
 mod text;
 pub mod words;
+mod workload;
 
 pub use crate::presentation::{note, pages};
 

@@ -17,6 +17,7 @@ pub mod scratch;
 pub mod sql;
 mod stack;
 pub(crate) mod transport;
+pub(crate) mod workload;
 
 pub use crate::released::clickhouse::*;
 pub use authority::Authority;

@@ -99,6 +99,7 @@ pub(crate) fn request(
         RebuildRisk::ChangedColumns => Risk::ChangedColumns,
         RebuildRisk::LostHistory => Risk::LostHistory,
         RebuildRisk::MixedReads => Risk::MixedReads,
+        RebuildRisk::OtherBatches => Risk::OtherBatches,
     };
     let created = object.creation_timestamp().map_or(0, |at| at.0.as_millisecond());
     Ok(Request {
@@ -116,6 +117,7 @@ pub(crate) fn request(
         publication: publication.name_any(),
         readiness: Readiness::of(None, None),
         databases: Vec::new(),
+        workload: None,
         definition: spec.candidate.is_none().then(|| redesign(spec.definition.clone().unwrap_or_default())),
         dropped_columns: spec.drop_columns.clone(),
         expressions: spec.columns.clone(),
@@ -149,7 +151,7 @@ fn bytes(quantity: &IntOrString) -> Option<u64> {
     }
 }
 
-/// The platform lets this rebuild run. Gives the request its databases, and the servers their `rebuildUser`.
+/// The platform lets this rebuild run. Gives the request its databases and its workload, and the servers their `rebuildUser`.
 pub(crate) async fn permit(
     (client, asker): (&Client, Asker),
     (object, cluster): (&TableRebuild, &ExtendedCluster),
@@ -182,6 +184,9 @@ pub(crate) async fn permit(
     }
     servers.user = Some(connect_rebuild_user(client, cluster, &user.secret_ref.name, asker).await?);
     servers.memory_bytes = checks::limits(cluster).memory_bytes;
+    let mut entries =
+        admitting.iter().filter_map(|(at, _)| user_of(*at).and(cluster.additions().access.get(*at)));
+    request.workload = entries.find_map(|it| Some(it.hold_writers.as_ref()?.workload.clone()));
     // `grants` lets the operator pause tables only there.
     request.databases = rules
         .filter(|(at, _)| user_of(*at).is_some())
@@ -202,6 +207,7 @@ pub(crate) fn from_record(record: &Rebuild, root: RootId, wish: Wish) -> Request
         publication: record.publication.clone(),
         readiness: Readiness::of(None, None),
         databases: Vec::new(),
+        workload: None,
         definition: None,
         dropped_columns: Vec::new(),
         expressions: [].into(),

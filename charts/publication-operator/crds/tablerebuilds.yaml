@@ -50,7 +50,8 @@ spec:
                     `LostInserts`: writers that get no error lose the rows of the pause. `RepeatedInserts`: a writer's retry may double rows.
                     `Deduplication`: the new table merges or hides rows that the old one keeps apart. `ChangedColumns`: inserts of the last hour, or a view,
                     would not fit the new columns. `LostHistory`: a backfill drops keys or lowers totals, or `definition` has a new or shorter TTL. `MixedReads`: while the shards of a rebalance
-                    switch, a query can count moved rows twice or not at all.
+                    switch, a query can count moved rows twice or not at all. `OtherBatches`: a view's totals depend on how rows are split into inserts, and a
+                    backfill splits them differently.
                   enum:
                   - LostInserts
                   - RepeatedInserts
@@ -58,8 +59,9 @@ spec:
                   - ChangedColumns
                   - LostHistory
                   - MixedReads
+                  - OtherBatches
                   type: string
-                maxItems: 6
+                maxItems: 7
                 type: array
               approval:
                 description: |-
@@ -190,7 +192,7 @@ spec:
                   type: string
                 description: |-
                   Values for columns of the candidate, each a deterministic SQL expression over the target's row, such as `ended: "ifNull(ended, 0)"`.
-                  The result is cast to the column's type, also where that changes it.
+                  The result is cast to the column's type, also where that changes it. It needs `candidate`.
                 maxProperties: 256
                 type: object
                 x-kubernetes-validations:
@@ -353,6 +355,10 @@ spec:
                   type: string
                 maxItems: 64
                 type: array
+              closedWorkload:
+                description: 'With `holdWriters`: the workload whose queries wait. It is set for as long as `pausedSince`.'
+                maxLength: 63
+                type: string
               comparison:
                 description: The schema has the description of the type.
                 properties:
@@ -371,7 +377,7 @@ spec:
                     format: int64
                     type: integer
                   rowsLeftOut:
-                    description: The rows that expire soon, or that reached a large partition of a merging engine after its comparison.
+                    description: The rows that expire soon, or that reached a large partition of a merging engine after its comparison. In a backfill, also all rows of a source that merges rows and has no exact sum.
                     format: int64
                     type: integer
                 required:
@@ -442,6 +448,10 @@ spec:
                 required:
                 - code
                 type: object
+              errorDetails:
+                description: The whole message of `error`, if that is cut. It has at most 4,096 bytes.
+                maxLength: 4096
+                type: string
               lagSeconds:
                 description: The candidate has every row that the target had this long ago.
                 format: int64

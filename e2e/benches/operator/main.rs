@@ -42,6 +42,7 @@ async fn main() -> Result<()> {
         ("placement", placement::measure().boxed_local()),
         ("rebuild", rebuild::measure().boxed_local()),
         ("busy", rebuild::busy::measure().boxed_local()),
+        ("held", rebuild::held::measure().boxed_local()),
         ("backfill", rebuild::backfill::measure().boxed_local()),
         ("rebalance", rebuild::rebalance::measure().boxed_local()),
     ];

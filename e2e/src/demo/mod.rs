@@ -11,6 +11,7 @@ mod samples;
 mod setup;
 mod story;
 mod terminal;
+mod waiting;
 mod watch;
 
 use std::path::Path;
@@ -24,6 +25,7 @@ use crate::error::{Context, Error, Result};
 use crate::{paths, workdir};
 pub use rebuild::{allow as allow_rebuilds, allow_with as allow_rebuilds_with};
 use terminal::{BAD, GOOD, STRONG, Terminal, seconds};
+pub use waiting::allow as hold_writers;
 
 const TAIL_LINES: usize = 12;
 
@@ -187,8 +189,9 @@ async fn play(ui: &Terminal, slot: &mut Option<Environment>) -> Result<(), Failu
         if rebuilds {
             rebuild::play(ui, env).await?;
             backfill::play(ui, env).await?;
+            waiting::play(ui, env).await?;
         }
-        story::summary(ui, env, if rebuilds { 11 } else { 9 }).await
+        story::summary(ui, env, if rebuilds { 12 } else { 9 }).await
     };
     told.await.map_err(|error| match env.operators.first() {
         Some(operator) => Failure::with_log(error, operator.log_path(), TAIL_LINES),

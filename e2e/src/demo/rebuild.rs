@@ -102,17 +102,26 @@ pub async fn allow_with(env: &Environment, program: &Path) -> Result<()> {
         "stringData": {"username": USER, "password": password},
     }))
     .await?;
-    let patch =
-        json!([{"op": "add", "path": "/spec/access/0/rebuildUser", "value": {"secretRef": {"name": USER}}}])
-            .to_string();
+    let is_needed =
+        |line: &str| line.starts_with("GRANT") && (line.contains("shop") || line.contains("FLUSH LOGS"));
+    add_to_access(env, program, ("rebuildUser", json!({"secretRef": {"name": USER}})), is_needed).await
+}
+
+/// Adds a field to the access entry, and runs the needed lines of what `grants` then prints.
+pub(super) async fn add_to_access(
+    env: &Environment,
+    program: &Path,
+    (field, value): (&str, serde_json::Value),
+    is_needed: fn(&str) -> bool,
+) -> Result<()> {
+    let patch = json!([{"op": "add", "path": format!("/spec/access/0/{field}"), "value": value}]).to_string();
     env.control_plane
         .kubectl(["patch", "publicationcluster", CLUSTER_OBJECT, "-n", PLATFORM, "--type=json", "-p", &patch])
         .await?;
     let mut command = tokio::process::Command::new(program);
     command.args(["grants", "--cluster", CLUSTER_OBJECT, "-n", PLATFORM]);
     let grants = paths::output(command.env("KUBECONFIG", env.control_plane.kubeconfig()), None).await?;
-    let is_needed = |line: &&str| line.contains("shop") || line.contains("FLUSH LOGS");
-    for grant in grants.lines().filter(|line| line.starts_with("GRANT")).filter(is_needed) {
+    for grant in grants.lines().filter(|line| is_needed(line)) {
         env.cluster.sql_everywhere(grant).await?;
     }
     let is_examined = |cluster: &serde_json::Value| {

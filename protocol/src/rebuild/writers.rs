@@ -34,6 +34,12 @@ pub struct Writer {
     pub refuses_unknown_fields: bool,
     /// Its `session_timezone`, or else the zone of the server.
     pub zone: String,
+    /// It is empty unless its settings name one.
+    pub workload: String,
+    /// It has a `max_execution_time`, which includes the wait in a workload.
+    pub has_time_limit: bool,
+    /// With `timeout_overflow_mode = 'break'`, it then reports success without its rows.
+    pub breaks_off: bool,
 }
 
 /// What applies to the inserts that a server makes by itself.
@@ -48,14 +54,20 @@ pub struct Profile {
 pub(crate) struct Effect {
     risk: Option<Risk>,
     pub(crate) text: String,
+    /// The risk would be gone if the writer waited in a workload.
+    could_wait: bool,
 }
 
-/// The first of these whose risk is not accepted.
-pub(crate) fn unaccepted(effects: &BTreeSet<Effect>, accepted: &BTreeSet<Risk>) -> Option<Finding> {
-    effects.iter().find_map(|Effect { risk, text }| {
+/// The first of these whose risk is not accepted. `offer` is the remedy for a writer that could wait.
+pub(crate) fn unaccepted(
+    effects: &BTreeSet<Effect>,
+    accepted: &BTreeSet<Risk>,
+    offer: Option<&'static str>,
+) -> Option<Finding> {
+    effects.iter().find_map(|Effect { risk, text, could_wait }| {
         let risk = risk.filter(|risk| !accepted.contains(risk))?;
         let message = format!("writers: {text}; change that, or add {risk} to spec.accept");
-        Some(Rule::Y9.blocks(ErrorCode::DependentsPresent, message))
+        Some(Rule::Y9.blocks(ErrorCode::DependentsPresent, message).remedied(offer.filter(|_| *could_wait)))
     })
 }
 
@@ -155,34 +167,56 @@ impl<'a> Inflow<'a> {
     }
 
     /// `writers` is none if a server logs no queries. `mapping` is none if the candidate is refused anyway.
+    /// The clients in `workload` wait.
     pub(crate) fn on_clients(
         &self,
         writers: Option<&[Writer]>,
         mapping: Option<&Mapping>,
+        workload: Option<&str>,
     ) -> BTreeSet<Effect> {
         let Some(writers) = writers else {
             let text = "unknown, because a server has no system.query_log, or it is off, or a row policy filters it: an insert that does not wait could be lost";
-            return [Effect { risk: Some(Risk::LostInserts), text: text.to_owned() }].into();
+            return [Effect { risk: Some(Risk::LostInserts), text: text.to_owned(), could_wait: false }]
+                .into();
         };
         let mut effects = BTreeSet::new();
         for writer in writers {
-            let Some(into) = self.inlets.entered_by(&writer.query) else { continue };
             let user = if writer.query.user.is_empty() { "the server" } else { &writer.query.user };
+            let is_held = workload == Some(writer.workload.as_str());
+            if is_held && writer.breaks_off && !writer.query.user.is_empty() {
+                let text = format!(
+                    "{user}, into any table: with timeout_overflow_mode = 'break', an insert that waits for longer than its max_execution_time is lost"
+                );
+                effects.insert(Effect { risk: Some(Risk::LostInserts), text, could_wait: false });
+            }
+            let Some(into) = self.inlets.entered_by(&writer.query) else { continue };
             let effect = |risk, text: &str| Effect {
                 risk,
                 text: format!("{user} into {}.{}: {text}", into.database, into.table),
+                could_wait: false,
             };
-            let (risk, text) = self.of_the_pause(writer, into);
+            let waiting = self.of_waiting(writer, into);
+            let (risk, text) = if is_held { waiting } else { self.of_the_pause(writer, into) };
+            let text = match workload.filter(|_| !is_held) {
+                Some(name) if writer.workload.is_empty() => {
+                    format!("{text} (it is not in the workload {name})")
+                }
+                Some(name) => format!("{text} (its workload is {}, not {name})", writer.workload),
+                None => text.to_owned(),
+            };
             // The server only passes on rows of the other writers.
             if risk.is_some() || !writer.query.user.is_empty() {
-                effects.insert(effect(risk, text));
+                effects.insert(Effect {
+                    could_wait: waiting.0.is_none() && !writer.breaks_off,
+                    ..effect(risk, &text)
+                });
             }
             // When it flushes an asynchronous insert, it adds a column list that the client has not sent.
             let is_direct = self.inlets.is_end(into) && !writer.query.user.is_empty();
             let misfit = mapping.filter(|_| is_direct).and_then(|it| Insert::logged(writer).misfit(it));
             effects.extend(misfit.map(|text| effect(Some(Risk::ChangedColumns), &text)));
         }
-        effects
+        without_repeated_flushes(&effects)
     }
 
     /// A Distributed or Buffer table that nothing writes to is left out.
@@ -229,6 +263,19 @@ impl<'a> Inflow<'a> {
         effects
     }
 
+    /// Y-17: a Buffer table flushes outside the workload, so the rows behind it still meet the pause.
+    fn of_waiting(&self, writer: &Writer, into: &TableName) -> (Option<Risk>, &'static str) {
+        let mut buffers = self.reached_from(into).into_iter().filter(|it| self.is(it, "Buffer"));
+        let behind =
+            buffers.find_map(|it| Some(self.of_the_pause(writer, it)).filter(|(risk, _)| risk.is_some()));
+        let text = if writer.has_time_limit {
+            "waits during the switch, and fails if that takes longer than its max_execution_time"
+        } else {
+            "waits during the switch, and gets no error"
+        };
+        behind.unwrap_or((None, text))
+    }
+
     fn of_the_pause(&self, writer: &Writer, into: &TableName) -> (Option<Risk>, &'static str) {
         let reached = self.reached_from(into);
         let reaches = |engine: &str| reached.iter().any(|table| self.is(table, engine));
@@ -242,7 +289,9 @@ impl<'a> Inflow<'a> {
         } else if self.is_sharded && reaches("Distributed") && !writer.queues_all_shards {
             let effect = "a retry can double one shard's rows, unless inserts run in the background with prefer_localhost_replica = 0";
             (Some(Risk::RepeatedInserts), effect)
-        } else if self.is(into, "Buffer") || (self.is(into, "Distributed") && writer.queues_all_shards) {
+        } else if self.is(into, "Buffer") {
+            (None, "its rows arrive after the pause, but it can get error 252, and must then retry")
+        } else if self.is(into, "Distributed") && writer.queues_all_shards {
             (None, "its rows arrive after the pause")
         } else {
             (None, "gets error 252 or 741 during the pause, and must retry")
@@ -250,8 +299,18 @@ impl<'a> Inflow<'a> {
     }
 }
 
+/// The flush of an asynchronous insert is logged beside the insert itself, which names the user.
+fn without_repeated_flushes(effects: &BTreeSet<Effect>) -> BTreeSet<Effect> {
+    let is_repeated = |flush: &Effect| {
+        let rest = flush.text.strip_prefix("the server into ").map(|it| format!(" into {it}"));
+        rest.is_some_and(|rest| effects.iter().any(|it| it.text != flush.text && it.text.ends_with(&rest)))
+    };
+    effects.iter().filter(|it| !is_repeated(it)).cloned().collect()
+}
+
 fn on_table(table: &Table, risk: Option<Risk>, text: &str) -> Effect {
-    Effect { risk, text: format!("{}.{} ({}): {text}", table.name.database, table.name.table, table.engine) }
+    let text = format!("{}.{} ({}): {text}", table.name.database, table.name.table, table.engine);
+    Effect { risk, text, could_wait: false }
 }
 
 /// A view of the candidate's name would get every copied row.

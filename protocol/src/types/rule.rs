@@ -237,6 +237,8 @@ pub enum Rule {
     Y15,
     #[strum(serialize = "Y-16")]
     Y16,
+    #[strum(serialize = "Y-17")]
+    Y17,
 }
 
 impl Rule {

@@ -171,12 +171,24 @@ pub struct AccessAdditions {
     /// The ClickHouse user that copies and compares the rows of a TableRebuild, and so runs the authors' defaults. Without it, rebuilds are refused.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rebuild_user: Option<CheckUser>,
+    /// Makes writers wait during the switch of a rebuild, so that they get no error. It needs a `rebuildUser` in this entry, and ClickHouse 25.8.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hold_writers: Option<HoldWriters>,
     /// The schema has the description of the type.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approval: Option<ApprovalPolicy>,
     /// Lets ClickHouse users request publications with an INSERT into a table that the operator creates. Whoever may insert into it may publish to the databases of this entry.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sql_requests: Option<super::SqlRequests>,
+}
+
+/// Where writers wait.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, schemars::JsonSchema)]
+#[non_exhaustive]
+pub struct HoldWriters {
+    /// The ClickHouse workload that the writers have in their settings. All of its queries wait, whichever tables they use.
+    #[schemars(length(min = 1, max = 63), pattern(r"^[A-Za-z][A-Za-z0-9_]*$"))]
+    pub workload: String,
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {

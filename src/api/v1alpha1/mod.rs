@@ -26,8 +26,8 @@ mod verdict_additions;
 
 pub use access::{AccessRule, DatabasePattern, NamespaceFrom, NamespacePolicy};
 pub use additions::{
-    AcceptAdditions, AccessAdditions, ClusterAdditions, PublicationAdditions, RowAdditions, StaleCandidates,
-    TargetWrites,
+    AcceptAdditions, AccessAdditions, ClusterAdditions, HoldWriters, PublicationAdditions, RowAdditions,
+    StaleCandidates, TargetWrites,
 };
 pub use approval::{
     PublicationApproval, PublicationApprovalSpec, PublicationApprovalStatus, PublicationKind, PublicationRef,

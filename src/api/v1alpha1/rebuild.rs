@@ -89,7 +89,7 @@ pub(crate) struct TableRebuildSpec {
     #[x_kube(validation = rules::immutable("dropColumns", "create a new TableRebuild"))]
     pub drop_columns: Vec<String>,
     /// Values for columns of the candidate, each a deterministic SQL expression over the target's row, such as `ended: "ifNull(ended, 0)"`.
-    /// The result is cast to the column's type, also where that changes it.
+    /// The result is cast to the column's type, also where that changes it. It needs `candidate`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("maxProperties" = 256, "additionalProperties" = {"type": "string", "minLength": 1, "maxLength": 4096}))]
     #[x_kube(validation = rules::immutable("columns", "create a new TableRebuild"))]
@@ -123,7 +123,7 @@ pub(crate) struct TableRebuildSpec {
     pub suspend: bool,
     /// Risks that would otherwise block the rebuild.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[schemars(length(max = 6))]
+    #[schemars(length(max = 7))]
     pub accept: Vec<RebuildRisk>,
     /// Tests that the candidate must pass when it has caught up, before inserts are paused.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -193,7 +193,8 @@ pub(crate) enum Cutover {
 /// `LostInserts`: writers that get no error lose the rows of the pause. `RepeatedInserts`: a writer's retry may double rows.
 /// `Deduplication`: the new table merges or hides rows that the old one keeps apart. `ChangedColumns`: inserts of the last hour, or a view,
 /// would not fit the new columns. `LostHistory`: a backfill drops keys or lowers totals, or `definition` has a new or shorter TTL. `MixedReads`: while the shards of a rebalance
-/// switch, a query can count moved rows twice or not at all.
+/// switch, a query can count moved rows twice or not at all. `OtherBatches`: a view's totals depend on how rows are split into inserts, and a
+/// backfill splits them differently.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub(crate) enum RebuildRisk {
     LostInserts,
@@ -202,6 +203,7 @@ pub(crate) enum RebuildRisk {
     ChangedColumns,
     LostHistory,
     MixedReads,
+    OtherBatches,
 }
 
 /// `Pending`: the target has not been touched. `Verifying`: the operator scans the keys or compares the tables. `CaughtUp`: it copies new rows as they
@@ -239,6 +241,10 @@ pub(crate) struct TableRebuildStatus {
     /// What the rebuild waits for, or why it has failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<ErrorStatus>,
+    /// The whole message of `error`, if that is cut. It has at most 4,096 bytes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 4096))]
+    pub error_details: Option<String>,
     /// The ClusterPublication that switches the table. It has the checks, the approval and the receipt.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
@@ -280,6 +286,10 @@ pub(crate) struct TableRebuildStatus {
     /// Set from just before inserts are paused until they are let in again.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub paused_since: Option<Time>,
+    /// With `holdWriters`: the workload whose queries wait. It is set for as long as `pausedSince`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 63))]
+    pub closed_workload: Option<String>,
     /// The length of each pause, in milliseconds.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]
@@ -321,7 +331,7 @@ pub(crate) struct TableRebuildStatus {
 pub(crate) struct RebuildComparison {
     /// The rows that were equal in both tables, as FINAL shows them. A backfill counts the rows of its sources, once for each view.
     pub rows: i64,
-    /// The rows that expire soon, or that reached a large partition of a merging engine after its comparison.
+    /// The rows that expire soon, or that reached a large partition of a merging engine after its comparison. In a backfill, also all rows of a source that merges rows and has no exact sum.
     pub rows_left_out: i64,
     /// The first 100 columns whose values were not compared, such as new defaults, or those that depend on the order of merges.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -1,7 +1,7 @@
 //! Reads for `doctor`, with the caller's rights: the object, its Secret, then what an examination reads of the members.
 
 use super::judge::{Seen, named, plain, unreadable};
-use super::{databases, definitions, evidence, requests, selftest, settings, tables};
+use super::{databases, definitions, evidence, requests, selftest, settings, tables, workload};
 use crate::api::{ExtendedCluster, PublicationCluster};
 use crate::cli::inspect::At;
 use crate::cli::note::{Level, Note};
@@ -46,6 +46,7 @@ pub(super) async fn gather(at: &At, self_test: bool) -> Seen {
                     members(&connection, &object, &mut seen).await;
                     let requests = requests::checks(&client, &connection, &object, &seen).await;
                     seen.notes.extend(requests);
+                    seen.notes.extend(workload::checks(&client, &connection, &object).await);
                     if self_test {
                         seen.self_test = Some(tried(&connection, &object, &seen).await);
                     }

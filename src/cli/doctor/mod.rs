@@ -14,6 +14,7 @@ pub mod selftest;
 mod servers;
 mod settings;
 mod tables;
+mod workload;
 
 use super::inspect::{At, Failure};
 use super::output::{Format, could_not_tell, put, tell};

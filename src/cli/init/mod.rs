@@ -68,6 +68,9 @@ pub(super) struct Args {
     /// Add what rebuilds, backfills and rebalances need. With --sql, their user's password comes from REBUILDER_PASSWORD.
     #[arg(long, help_heading = OUTPUT)]
     rebuilds: bool,
+    /// With --rebuilds, add a ClickHouse workload whose writers wait during a switch, and get no error. Its name defaults to `writers`.
+    #[arg(long, value_name = "WORKLOAD", num_args = 0..=1, default_missing_value = "writers", value_parser = super::workload::name, requires = "rebuilds", help_heading = OUTPUT)]
+    hold_writers: Option<String>,
     /// With --sql-requests, also give the authors' role what dbt needs.
     #[arg(long, requires = "sql_requests", help_heading = OUTPUT)]
     dbt: bool,

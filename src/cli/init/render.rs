@@ -87,6 +87,9 @@ fn spec(setup: &Setup<'_>) -> Vec<String> {
     if args.rebuilds {
         lines.push(format!("    rebuildUser: {{secretRef: {{name: {}}}}}", quoted(&args.rebuilder_secret)));
     }
+    if let Some(workload) = &args.hold_writers {
+        lines.push(format!("    holdWriters: {{workload: {}}}", quoted(workload)));
+    }
     if let Some((table, namespace)) = args.requests() {
         lines.push(format!(
             "    sqlRequests: {{table: {}, namespace: {}}}",
@@ -171,6 +174,7 @@ pub(super) fn statements(setup: &Setup<'_>, passwords: &[String]) -> Vec<String>
     let database =
         |name: &String| format!("CREATE DATABASE IF NOT EXISTS {}{on} ENGINE = Atomic;", identifier(name));
     let mut statements: Vec<String> = setup.new_databases.iter().map(database).collect();
+    statements.extend(setup.new_workloads.iter().map(|it| format!("{it};")));
     let on = if setup.users_replicated { "" } else { &on };
     for (at, account) in setup.args.accounts().iter().enumerate() {
         statements.push(create_user(account.user, on, passwords.get(at).map(String::as_str)) + ";");
@@ -192,6 +196,9 @@ pub(super) fn all_grants(setup: &Setup<'_>) -> Vec<grants::Statement> {
     }
     if setup.args.rebuilds {
         grants.extend(grants::for_rebuilds(&setup.object, &setup.args.rebuilder, user));
+    }
+    if setup.args.hold_writers.is_some() {
+        grants.push(crate::cli::workload::rights(user));
     }
     for (entry, table) in setup.object.spec.access.iter().zip(&setup.args.sql_requests) {
         let table = TableName { database: setup.control_database.clone(), table: table.clone() };

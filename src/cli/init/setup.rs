@@ -8,12 +8,15 @@ use crate::cli::access::stated;
 use crate::cli::installer::Installer;
 use crate::cli::note::Level;
 use crate::cli::request_grants::role;
+use crate::cli::workload;
 use crate::clickhouse::catalog::probe::ServerProbe;
 use crate::clickhouse::catalog::survey::{KnownCluster, Survey, Surveyor};
+use crate::clickhouse::workload::scheduler;
 use crate::cluster_access::examination::{Capability, inventory_of, missing_capabilities};
 use publication_protocol::finding::Severity;
 use publication_protocol::inventory::{accept_internal_replication_off, row_name};
 use publication_protocol::limits::MEMBERS_MAX;
+use publication_protocol::quoting::identifier;
 use serde_json::json;
 use std::collections::BTreeSet;
 
@@ -33,6 +36,8 @@ pub(super) struct Setup<'a> {
     pub(super) databases: Vec<String>,
     /// Those of the control database and `databases` that the SQL creates.
     pub(super) new_databases: Vec<String>,
+    /// The statements that create what `--hold-writers` needs, and the servers lack.
+    pub(super) new_workloads: Vec<String>,
     pub(super) users_replicated: bool,
     pub(super) internal_replication_off: bool,
     /// How to set `keeper_map_path_prefix`, unless a KeeperMap table proves that it is set.
@@ -84,6 +89,7 @@ pub(super) async fn gather<'a>(args: &'a Args, given: &Given, survey: &Survey) -
         new_databases: std::iter::once(&control_database).chain(missing).cloned().collect(),
         control_database,
         databases,
+        new_workloads: Vec::new(),
         users_replicated: survey.marks.users_replicated,
         internal_replication_off: writes_each_replica(cluster),
         keeper_map: (!survey.has_keeper_map_table).then(|| Installer::of(&survey.marks).keeper_map()),
@@ -92,6 +98,7 @@ pub(super) async fn gather<'a>(args: &'a Args, given: &Given, survey: &Survey) -
     };
     setup.judge_members();
     setup.judge_settings(survey);
+    setup.plan_the_workload(given).await?;
     setup.notes.sort_by_key(|(level, _)| *level);
     Ok(setup)
 }
@@ -178,6 +185,29 @@ impl Setup<'_> {
             );
             self.notes.push((Level::Warn, note));
         }
+    }
+
+    async fn plan_the_workload(&mut self, given: &Given) -> Result<(), String> {
+        let Some(name) = &self.args.hold_writers else { return Ok(()) };
+        let answering = self.members.iter().filter(|it| it.server.is_ok()).map(|it| &it.address);
+        let mut servers = Vec::new();
+        for address in answering.chain([&given.endpoint]) {
+            let found = scheduler(&given.login.connect(address, "", "")?, &address.endpoint).await;
+            servers.push(found.map_err(|why| given.login.unanswered(address, why))?);
+        }
+        let on = format!(" ON CLUSTER {}", identifier(&self.cluster.name));
+        match workload::missing(&servers, name, &on) {
+            Ok(statements) => {
+                self.new_workloads = statements;
+                let on = if self.users_replicated { "" } else { &on };
+                let note = format!(
+                    "Only the users in the workload {name} wait for a switch, with all their queries. Put each writer into it, and let it connect again:\n\nALTER USER <writer>{on} MODIFY SETTING workload = '{name}'"
+                );
+                self.notes.push((Level::Warn, note));
+            }
+            Err(why) => self.notes.push((Level::Block, why)),
+        }
+        Ok(())
     }
 
     fn judge_settings(&mut self, survey: &Survey) {

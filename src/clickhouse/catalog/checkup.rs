@@ -81,7 +81,7 @@ pub(crate) async fn empty_definitions(connection: &Connection) -> Vec<(TableName
     rows.into_iter().flatten().map(named).collect()
 }
 
-async fn own_grants(
+pub(in crate::clickhouse) async fn own_grants(
     connection: &Connection,
     endpoint: &Endpoint,
 ) -> Result<(ServerUuid, Vec<Grant>), FailedRead> {

@@ -17,6 +17,7 @@ use super::stack::Stack;
 use super::transport::connection::Connection;
 use super::transport::long::QueryLimits;
 use super::transport::{Endpoint, settings};
+use super::workload;
 use crate::environment::{System, now};
 use answers::{OutputRow, ReadingRow, TallyRow};
 use clickhouse::{RowOwned, RowRead};
@@ -31,8 +32,8 @@ use publication_protocol::ports::{Catalog, ControlTable, Ddl, Environment, ReadF
 use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::rebuild::{
     Background, Both, Change, Column, Comparison, Description, Effort, Ends, Logged, Method, Mutation,
-    NewTable, Order, Past, QUERY_PREFIX, Question, Reading, RebuildPort, Statement, Table, Tally, View,
-    Writer, Writes,
+    NewTable, Order, Past, QUERY_PREFIX, Question, Reading, RebuildPort, Scheduler, Statement, Table, Tally,
+    Traffic, View, Writer, Writes,
 };
 use publication_protocol::unstable::server_error::*;
 use serde::de::DeserializeOwned;
@@ -179,6 +180,19 @@ impl Servers<'_> {
         Ok(pinned::creating(new, settings_of_a_copy(user, endpoint, &new.target, new.uuid.is_none()).await?))
     }
 
+    /// Sends a statement that needs no permit, because it does no harm at any time.
+    async fn send_harmless(
+        &self,
+        server: &ServerUuid,
+        statement: Sql,
+        settings: Vec<(&str, String)>,
+    ) -> LocalOutcome {
+        let Some(endpoint) = self.connection.endpoint_of(server).await else { return LocalOutcome::NotSent };
+        super::ddl::local::outcome(
+            &self.connection.one_shot(endpoint, &statement, settings, FLUSH_WAIT, None).await.0,
+        )
+    }
+
     async fn send_one(&self, order: &Order) -> LocalOutcome {
         let (user, timeouts) = (self.user.as_ref(), self.connection.timeouts());
         let creating;
@@ -208,6 +222,9 @@ impl Servers<'_> {
             }
             Statement::Drop(table) => {
                 (Some(self.connection.as_ref()), sql::drop_candidate(table), timeouts.mutation)
+            }
+            Statement::Workload(definition) => {
+                (Some(self.connection.as_ref()), super::sql::workload::replace(definition), ALTER_WAIT)
             }
             Statement::Flush(table) => (user, sql::flush(table), FLUSH_WAIT),
             // Unlike KILL QUERY, taking over the query's id needs no grant.
@@ -367,6 +384,25 @@ impl RebuildPort for Servers<'_> {
     async fn refused_inserts(&self, since_ms: u64) -> Result<Vec<(RunningQuery, u64)>, Finding> {
         let each = self.logged(|| sql::refused_inserts(since_ms)).await?;
         Ok(each.into_iter().flatten().flatten().collect())
+    }
+
+    async fn schedulers(&self) -> Result<Vec<Scheduler>, Finding> {
+        workload::schedulers(&self.connection, self.user.as_ref()).await
+    }
+
+    async fn traffic(&self, server: &ServerUuid, name: &str) -> Result<Traffic, Finding> {
+        let endpoint = self.endpoint(server).await?;
+        workload::traffic(&self.connection, endpoint, name)
+            .await
+            .map_err(|failure| read_failure(endpoint.label(), failure))
+    }
+
+    async fn enter_workload(&self, server: &ServerUuid, name: &str) -> LocalOutcome {
+        self.send_harmless(server, super::sql::identity().here(), vec![("workload", name.to_owned())]).await
+    }
+
+    async fn flush_inserts(&self, server: &ServerUuid) -> LocalOutcome {
+        self.send_harmless(server, super::sql::workload::flush_inserts(), Vec::new()).await
     }
 
     async fn uncommitted(&self, paths: &[(ServerUuid, String)]) -> Result<Vec<Ends>, Finding> {

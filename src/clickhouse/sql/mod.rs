@@ -32,6 +32,7 @@ mod records;
 pub(crate) mod requests;
 mod scratch;
 pub(super) mod survey;
+pub(super) mod workload;
 
 pub(super) use copies::copies;
 pub(super) use distribution::{layout, misplaced_rows};

@@ -16,6 +16,9 @@ use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::rebuild::{Ending, Report, Stage, View};
 use std::cmp::Reverse;
 
+/// The schema allows no more.
+const WARNINGS_MAX: usize = 16;
+
 fn ending(view: &View) -> Option<&Ending> {
     view.record.as_ref().filter(|record| record.stage == Stage::Ended)?.ending.as_ref()
 }
@@ -79,7 +82,8 @@ pub(in crate::controller) fn project(
         status.writers = shown.map(|writer| cut(writer, MESSAGE_BYTES_MAX)).collect();
     }
     if !view.warnings.is_empty() {
-        status.warnings = view.warnings.iter().map(|warning| cut(warning, MESSAGE_BYTES_MAX)).collect();
+        status.warnings =
+            view.warnings.iter().take(WARNINGS_MAX).map(|warning| cut(warning, MESSAGE_BYTES_MAX)).collect();
     }
     if !view.changes.is_empty() {
         let (shown, more) = view.changes.split_at(view.changes.len().min(REBUILD_CHANGES_MAX - 1));
@@ -102,6 +106,7 @@ pub(in crate::controller) fn project(
         status.candidate = object.spec.candidate.is_none().then(|| record.names.candidate.clone());
         status.paused_since =
             record.paused_ms.and_then(|ms| Timestamp::from_second(number(ms / 1_000)?).ok()).map(Time);
+        status.closed_workload = record.closed_workload().map(str::to_owned);
         status.pause_milliseconds = record.pauses_ms.iter().copied().filter_map(number).collect();
         status.mixed_reads_milliseconds = record.mixed_reads_ms().and_then(number);
         status.comparison = record.comparison.as_ref().and_then(|compared| {
@@ -138,10 +143,17 @@ pub(in crate::controller) fn project(
         message: cut(&why.message, MESSAGE_BYTES_MAX),
         remedy: why.remedy.map(|remedy| cut(remedy, MESSAGE_BYTES_MAX)),
     });
+    status.error_details =
+        why.as_ref().map(|it| it.message.clone()).filter(|it| it.len() > MESSAGE_BYTES_MAX);
     let is_manual = phase == RebuildPhase::CaughtUp && object.spec.cutover == Some(Cutover::Manual);
     let paused = format!(
-        "{}inserts are paused; if no operator runs, `publication-operator rebuild {} --lift` lets them in",
+        "{}inserts are paused{}; if no operator runs, `publication-operator rebuild {} --lift` lets them in",
         why.as_ref().map(|why| format!("{}; ", why.message)).unwrap_or_default(),
+        status
+            .closed_workload
+            .as_ref()
+            .map(|it| format!(", and the workload {it} is closed"))
+            .unwrap_or_default(),
         object.spec.target
     );
     let (reason, message): (Reason, &str) = match &why {

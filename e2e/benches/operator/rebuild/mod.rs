@@ -2,6 +2,7 @@
 
 pub mod backfill;
 pub mod busy;
+pub mod held;
 mod live;
 pub mod rebalance;
 mod shape;

@@ -6,7 +6,7 @@ use crate::case::{Case, case};
 use crate::commands::cli::text;
 use crate::stage::{Stage, expect};
 use publication_e2e::Result;
-use publication_e2e::cluster::query;
+use publication_e2e::cluster::{Lane, query};
 use publication_e2e::error::Context;
 use publication_e2e::proxy::{Fault, Rule};
 use serde_json::json;
@@ -15,6 +15,7 @@ pub const CASES: &[Case] = &[
     case("init_apply_and_rebuild_are_the_only_commands", 2, |s| Box::pin(only_commands(s))).by_default(),
     case("init_apply_refuses_or_finishes", 2, |s| Box::pin(refuses_or_finishes(s))),
     case("init_apply_on_a_bare_server", 2, |s| Box::pin(bare_server(s))),
+    case("init_apply_adds_a_workload", 2, |s| Box::pin(adds_a_workload(s))),
 ];
 
 const ALL: &str = "--rebuilds --yes";
@@ -38,6 +39,35 @@ async fn only_commands(s: &mut Stage) -> Result<()> {
         expect("a password is in the output or in a statement", &seen.contains(&password), &false)?;
         query(1, new.cluster.member(1)?.http(), (user, &password), "SELECT 1", &[]).await?;
     }
+    new.leave().await
+}
+
+// proves: Y-17
+async fn adds_a_workload(s: &mut Stage) -> Result<()> {
+    const HOLD: &str = "--rebuilds --hold-writers --yes";
+    const WORKLOADS: &str = "SELECT name, parent FROM system.workloads ORDER BY name";
+    let new = Newcomer::start(s, &[2], &[]).await?;
+    if new.stage.lane == Lane::V24_8 {
+        return new.is_refused(HOLD, "needs ClickHouse 25.8").await.map(drop);
+    }
+    new.events(REPLICATED).await?;
+    new.init(ALL, 0, READY).await?;
+    new.cluster.sql_everywhere("CREATE WORKLOAD mine").await?;
+    new.is_refused(HOLD, "your only workload").await?;
+    new.cluster.sql_everywhere("CREATE WORKLOAD reports IN mine SETTINGS max_concurrent_queries = 3").await?;
+    new.is_refused(HOLD, "the query limits of your workloads").await?;
+    new.cluster.sql_everywhere("CREATE RESOURCE my_slots (QUERY)").await?;
+    new.is_refused("--rebuilds --hold-writers reports --yes", "needs one value each").await?;
+    new.init(HOLD, 0, "the workload writers is open on every replica").await?;
+    new.everywhere_gives(WORKLOADS, "mine\t\nreports\tmine\nwriters\tmine").await?;
+
+    for entity in ["WORKLOAD writers", "WORKLOAD reports", "WORKLOAD mine", "RESOURCE my_slots"] {
+        new.cluster.sql_everywhere(&format!("DROP {entity}")).await?;
+    }
+    new.init(HOLD, 0, READY).await?;
+    new.everywhere_gives(WORKLOADS, "all_queries\t\nwriters\tall_queries").await?;
+    // These writers are outside the workload, so the pause refuses them as usual.
+    new.rebuilds_under_inserts().await?;
     new.leave().await
 }
 

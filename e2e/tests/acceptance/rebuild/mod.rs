@@ -7,6 +7,7 @@ mod compared;
 mod defined;
 mod engines;
 mod faults;
+mod held;
 mod maintenance;
 mod marks;
 mod migrations;
@@ -35,6 +36,7 @@ pub const AREA: &[&[Case]] = &[
     defined::CASES,
     scale::CASES,
     writers::CASES,
+    held::CASES,
     marks::CASES,
     neighbours::CASES,
     backfill::CASES,

@@ -300,6 +300,7 @@ pub fn error_names(status: &Value, word: &str) -> bool {
     ["message", "remedy"]
         .iter()
         .filter_map(|field| status["error"][field].as_str())
+        .chain(status["errorDetails"].as_str())
         .any(|text| text.contains(word))
 }
 

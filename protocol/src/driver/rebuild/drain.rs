@@ -3,13 +3,14 @@
 use super::failure::done;
 use super::port::{Background, RebuildPort, Statement, Writes};
 use super::run::Run;
-use super::stop::{POLL_MS, Step};
+use super::stop::{POLL_MS, Step, waits};
 use super::survey::Survey;
 use crate::admission::activity::Inlets;
 use crate::driver::ports::Catalog;
 use crate::observation::rebuild::{Server, SnapshotRequest, Table};
 use crate::observation::unread::read_failures;
 use crate::sql::parse::TableName;
+use crate::types::rule::Rule;
 
 const POLL_MS_MAX: u64 = 200;
 
@@ -38,11 +39,33 @@ pub(super) async fn drain(run: &Run<'_, impl RebuildPort>, background: &Backgrou
     Ok(())
 }
 
+/// Y-12: a result that is still queued at the switch would reach the new table, which has it already. The sources must be paused.
+pub(super) async fn deliver_results(run: &mut Run<'_, impl RebuildPort>, survey: &Survey) -> Step<()> {
+    let queues = Vec::from_iter(survey.variant.routes().iter().filter_map(|it| it.through.as_ref()));
+    if queues.is_empty() {
+        return Ok(());
+    }
+    send_queued_inserts(run, survey).await?;
+    let activity = run.port.catalog().activity().await;
+    read_failures(&activity.failures).map_or(Ok(()), Err)?;
+    match activity.members.iter().flat_map(|it| &it.holding).find(|it| queues.contains(it)) {
+        Some(queue) => {
+            Err(waits(Rule::Y12, format!("{} has not sent all queued inserts", queue.table)).into())
+        }
+        None => Ok(()),
+    }
+}
+
+/// Flushes the Distributed tables of a backfill's views, and all that lead to the target of a rebalance.
 /// Y-14: an insert that was queued before the shards changed would reach the wrong one after the switch.
 pub(super) async fn send_queued_inserts(run: &mut Run<'_, impl RebuildPort>, survey: &Survey) -> Step<()> {
+    let is_due = |name: &TableName| {
+        (survey.variant.crosses_shards() && survey.holding.contains(name))
+            || survey.variant.routes().iter().any(|it| it.through.as_ref() == Some(name))
+    };
     let mut queues = Vec::new();
-    for server in survey.snapshot.servers.iter().filter(|_| survey.variant.crosses_shards()) {
-        let is_queue = |it: &&Table| it.engine == "Distributed" && survey.holding.contains(&it.name);
+    for server in &survey.snapshot.servers {
+        let is_queue = |it: &&Table| it.engine == "Distributed" && is_due(&it.name);
         queues.extend(server.tables.iter().filter(is_queue).map(|table| (server, &table.name)));
     }
     if queues.is_empty() {

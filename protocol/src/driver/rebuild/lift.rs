@@ -5,10 +5,11 @@ use super::compare::Comparer;
 use super::creation;
 use super::drain::writes;
 use super::fate::{Fate, fence};
+use super::opening::Opening;
 use super::port::{Background, RebuildPort, Statement, Writes};
 use super::restoring::Restoring;
 use super::run::Run;
-use super::settings::{Change, alter};
+use super::settings::{Change, alter, set_rates};
 use super::stop::{POLL_MS, Step, Stop, waits};
 use crate::observation::rebuild::{SnapshotRequest, TableSnapshot};
 use crate::record::rebuild::{Ending, Stage, Variant, table_names};
@@ -29,6 +30,8 @@ const COPIES_NAMED: usize = 5;
 pub(super) struct Lifting<'a, 'r, P> {
     pub(super) run: &'a mut Run<'r, P>,
     pub(super) comparer: &'a mut Comparer,
+    /// An ALTER that pauses a table may arrive until this time of the monotonic clock.
+    pub(super) pauses_until_ms: u64,
     /// The inserts that were running at the end of the switch, and have not ended yet.
     pub(super) inserts_at_switch: &'a mut Option<Writes>,
 }
@@ -37,6 +40,8 @@ enum Progress {
     Done,
     /// The record was written, so that the next call may send statements.
     Saved,
+    /// The workload stays closed, because an ALTER may still pause a table.
+    Late,
     Waits(&'static str),
 }
 
@@ -57,7 +62,7 @@ impl<P: RebuildPort> Lifting<'_, '_, P> {
                 Progress::Saved => was_saved = true,
                 Progress::Done if begun_ms >= *self.run.late_until_ms => break,
                 // The pass waits itself, because a new process would begin this wait again.
-                Progress::Done => self.run.port.sleep(LATE_POLL_MS).await,
+                Progress::Done | Progress::Late => self.run.port.sleep(LATE_POLL_MS).await,
                 Progress::Waits(why) if self.run.now_ms() > until_ms => {
                     return Err(waits(Rule::Y6, why).into());
                 }
@@ -81,7 +86,7 @@ impl<P: RebuildPort> Lifting<'_, '_, P> {
 
     /// Reads the publication's record and the tables, and does the one thing that is due.
     async fn advance(&mut self, was_saved: bool) -> Step<Progress> {
-        let begun_ms = self.run.port.now().wall_ms;
+        let begun = self.run.port.now();
         let fate = fence(self.run).await?;
         let record = &self.run.record;
         let sources = record.variant.routes().iter().map(|it| it.source.clone());
@@ -89,10 +94,21 @@ impl<P: RebuildPort> Lifting<'_, '_, P> {
         let snapshot = self.run.port.snapshot(&SnapshotRequest::hurried(&record.names, others)).await;
         self.note_the_outcome(fate, &snapshot);
         let steps = self.due_changes(fate, &snapshot).await?;
-        if !steps.is_empty() {
-            return self.restore(steps, was_saved).await;
+        let mut opening = Opening::read(self.run, &snapshot).await?;
+        // An ALTER that pauses a table late would refuse the writers. After a dispatch, all of them have been answered.
+        let stays_closed =
+            fate == Fate::Unchanged && begun.boot_ms < self.pauses_until_ms && !opening.due.is_empty();
+        if stays_closed {
+            opening.due.clear();
         }
-        self.note_the_end_of_the_pause(&snapshot, begun_ms).await?;
+        if !steps.is_empty() || !opening.due.is_empty() {
+            return self.restore(opening, steps, was_saved).await;
+        }
+        if stays_closed {
+            return Ok(Progress::Late);
+        }
+        opening.unread.map_or(Ok(()), Err)?;
+        self.note_the_end_of_the_pause(&snapshot, begun.wall_ms).await?;
         let snapshot = snapshot.whole()?;
         match fate {
             Fate::Dispatched => Ok(Progress::Waits("waiting for the publication to switch every replica")),
@@ -130,12 +146,17 @@ impl<P: RebuildPort> Lifting<'_, '_, P> {
         Ok(steps)
     }
 
-    async fn restore(&mut self, steps: Vec<Vec<Change<'_>>>, was_saved: bool) -> Step<Progress> {
+    async fn restore(
+        &mut self,
+        opening: Opening<'_>,
+        steps: Vec<Vec<Change<'_>>>,
+        was_saved: bool,
+    ) -> Step<Progress> {
         if !(was_saved || self.run.journal.is_fresh()) {
             // Only a write shows that nobody has gone on with the rebuild. All that was read before it is read again.
             return self.run.save().await.map(|()| Progress::Saved);
         }
-        let mut result = Ok(());
+        let mut result = if opening.due.is_empty() { Ok(()) } else { set_rates(self.run, opening.due).await };
         for step in steps {
             // One server that fails must not keep the feeding tables of the others paused.
             result = result.and(alter(self.run, step).await);

@@ -2,7 +2,7 @@
 //!
 //! The controller calls [`pass`] again and again. A pass reads the rebuild's record from Keeper, does what is due, and says when to
 //! call it next. It may be dropped at any point, because the record has all that another process needs to go on. Comments cite the
-//! rules Y-1 to Y-16 of `docs/protocol.md`.
+//! rules Y-1 to Y-17 of `docs/protocol.md`.
 //!
 //! # The way of a rebuild
 //!
@@ -16,9 +16,9 @@
 //! | `Copying` | Each round deletes what is not proved, chooses a chunk, copies it and proves it. | `CopyState::round` in `copy/mod.rs` |
 //! | | Once the copy has caught up, the contents of the two tables are compared. | `compare/` |
 //! | `Proved` | Checks and the approval follow. Then what has changed is compared, and the pause is rehearsed. | `steps.rs`, `rehearsal.rs` |
-//! | `Paused` | Inserts are refused, and the remainder is copied and compared. | `pause.rs` |
+//! | `Paused` | Inserts wait or are refused, and the remainder is copied and compared. | `closing.rs`, `pause.rs` |
 //! | `Sealed` | The publication may send its EXCHANGE. | `pause.rs`, `fate.rs` |
-//! | `Lifting` | The tables get their settings back, and the old table is audited. `Proved` follows if the rebuild tries again. | `lift.rs`, `restoring.rs` |
+//! | `Lifting` | The tables get their settings back, and the old table is audited. `Proved` follows if the rebuild tries again. | `lift.rs`, `restoring.rs`, `opening.rs` |
 //! | `Ended` | The record says how the rebuild has ended. | |
 //!
 //! Within a round, `next_chunks` in `copy/mod.rs` chooses the chunks, `copy` in `copy/transfer.rs` sends their INSERTs, and `prove`
@@ -53,12 +53,14 @@
 //!   one is the *pause*: the table then refuses inserts. The target gets it, and at last the candidate too. To *lift* the pause is
 //!   to take that mark away. Only one rebuild at a time has the *turn* to pause tables.
 //! - A *feeder* is a table whose materialized view leads to the target. It is paused first. To *drain* is to wait for running inserts.
+//! - With `holdWriters`, the writers' *workload* is *closed* before the pause and *opened* after it. Its queries wait in between.
 //! - The *rehearsal* times the steps of a pause while inserts still run, so that no pause begins which would be too long.
 //! - The *seal* is a digest of both tables' parts at the end of the pause. The publication sends its EXCHANGE only while it holds.
 //! - The *audit* compares the old table with the seal after the switch. If it fails, the old table is kept.
 #![allow(missing_docs)]
 
 mod audit;
+mod closing;
 mod compare;
 mod copier;
 mod copy;
@@ -68,6 +70,7 @@ mod failure;
 mod fate;
 mod journal;
 mod lift;
+mod opening;
 mod pair;
 mod pause;
 pub(crate) mod port;
@@ -109,6 +112,8 @@ pub struct Memory {
     steps: Steps,
     /// An earlier ALTER may arrive until this time of the monotonic clock, so the record stays in [`Stage::Lifting`] until then.
     late_until_ms: u64,
+    /// The same for an ALTER that pauses a table. The writers' workload stays closed until then.
+    pauses_until_ms: u64,
     inserts_at_switch: Option<Writes>,
 }
 
@@ -165,8 +170,11 @@ async fn with_record<P: RebuildPort>(port: &P, request: &Request, memory: &mut M
         memory.steps.copy = CopyState::default();
         memory.steps.comparer.partitions = Default::default();
         memory.late_until_ms = port.now().boot_ms + settings::LATE_MS;
+        if record.stage == Stage::Lifting {
+            memory.pauses_until_ms = memory.late_until_ms;
+        }
     }
-    let Memory { view, version, late_until_ms, steps, inserts_at_switch } = memory;
+    let Memory { view, version, late_until_ms, pauses_until_ms, steps, inserts_at_switch } = memory;
     (*version, view.record) = (journal.version(), (!is_new).then(|| record.clone()));
     let mut run = Run { port, request, journal, record, view, version, late_until_ms };
     if is_new {
@@ -187,7 +195,11 @@ async fn with_record<P: RebuildPort>(port: &P, request: &Request, memory: &mut M
         run.record.ending = Some(Ending::failed(why));
     }
     if run.record.stage.may_pause() || run.record.ending.is_some() {
-        Lifting { run: &mut run, comparer: &mut steps.comparer, inserts_at_switch }.finish().await?;
+        if run.record.stage == Stage::Paused {
+            *pauses_until_ms = *run.late_until_ms;
+        }
+        let (comparer, pauses_until_ms) = (&mut steps.comparer, *pauses_until_ms);
+        Lifting { run: &mut run, comparer, pauses_until_ms, inserts_at_switch }.finish().await?;
         if !run.record.pauses_ms.is_empty() {
             // A log that cannot be read must not keep the rebuild from ending.
             run.view.refused_inserts = steps.refused.until_now(port, &run.record).await.ok();

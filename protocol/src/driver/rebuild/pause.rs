@@ -3,7 +3,7 @@
 use super::compare::Comparer;
 use super::copier::{Copier, uncommitted};
 use super::copy::{CopyState, RoundEnd, is_comparable};
-use super::drain::drain;
+use super::drain::{deliver_results, drain};
 use super::fate::{Fate, read_fate};
 use super::pair::{Pair, sync, sync_all};
 use super::port::RebuildPort;
@@ -53,6 +53,7 @@ pub(super) async fn begin(run: &mut Run<'_, impl RebuildPort>, survey: &Survey) 
         record.uuids.new.insert(pair.tables.new.uuid.clone());
     }
     record.consumers = survey.consumers.keys().map(|it| (it.database.clone(), it.table.clone())).collect();
+    record.hold(survey.workload.as_ref());
     record.begin_pause(run.port.now().wall_ms);
     run.save().await?;
     let allowed = run.journal.take_turn(turn.as_ref()).await.and(wait_until_shown(run.port).await);
@@ -92,6 +93,10 @@ impl<P: RebuildPort> Switch<'_, '_, P> {
         let mut levels = levels(&self.run.record);
         let candidate = levels.pop().unwrap_or_default();
         for level in levels {
+            if level.contains(&survey.method.mapping.old.name) {
+                self.doing = "sending the queued results of the views";
+                deliver_results(self.run, survey).await?;
+            }
             self.doing = "pausing the tables";
             self.pause(&level).await?;
             self.doing = "waiting for running inserts";

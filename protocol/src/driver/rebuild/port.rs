@@ -7,11 +7,12 @@ use crate::driver::ports::{Catalog, ControlTable, Environment};
 use crate::observation::parts::Ends;
 use crate::observation::rebuild::{Both, Mutation, SnapshotRequest, Table, TableSnapshot};
 use crate::rebuild::backfill::losses::Past;
-use crate::rebuild::chunk::{Chunk, Ranges};
+use crate::rebuild::chunk::{Across, Chunk, Ranges};
 use crate::rebuild::identity::Scan;
 use crate::rebuild::method::Method;
 use crate::rebuild::side::{Column, Structure};
 use crate::rebuild::storage::Storage;
+use crate::rebuild::workload::{Scheduler, Traffic};
 use crate::rebuild::writers::{Profile, Writer};
 use crate::sql::marks::Mark;
 use crate::sql::parse::TableName;
@@ -57,6 +58,7 @@ pub trait RebuildPort: Environment + Sync {
     /// Y-6: the tables that have the mark of a pause, in every database of every server.
     fn paused_tables(&self) -> impl Reply<BTreeSet<TableName>>;
     /// Y-9: the inserts of this time that name one of the tables, each kind with the time of its last one.
+    /// Y-17: also those into other tables that a wait in their workload would lose.
     fn writers(
         &self,
         tables: &[TableName],
@@ -69,6 +71,18 @@ pub trait RebuildPort: Environment + Sync {
     fn background_writes(&self, of: &Background) -> impl Reply<Writes>;
     /// Y-9: the logged inserts since this time that a pause or a switch has refused, each kind with its number.
     fn refused_inserts(&self, since_ms: u64) -> impl Reply<Vec<(RunningQuery, u64)>>;
+    /// Y-17: the workloads of every server, and what the operator may do with them.
+    fn schedulers(&self) -> impl Reply<Vec<Scheduler>>;
+    /// Y-17: the state of one workload, and its running queries.
+    fn traffic(&self, server: &ServerUuid, workload: &str) -> impl Reply<Traffic>;
+    /// Y-17: runs a query without any effect in this workload. It may wait until the workload is opened.
+    fn enter_workload(
+        &self,
+        server: &ServerUuid,
+        workload: &str,
+    ) -> impl Future<Output = LocalOutcome> + Send;
+    /// Y-17: stores the asynchronous inserts that the server has queued.
+    fn flush_inserts(&self, server: &ServerUuid) -> impl Future<Output = LocalOutcome> + Send;
     /// Y-2: the lowest uncommitted block of each partition below these Keeper paths.
     fn uncommitted(&self, paths: &[(ServerUuid, String)]) -> impl Reply<Vec<Ends>>;
     /// Reads rows as the `rebuildUser`.
@@ -159,7 +173,8 @@ pub enum Question {
     /// Y-12: fails if this function is not deterministic.
     Call(String),
     /// Y-13: a row for each partition of the target that would lose history, by its keys whose parts end within these ranges.
-    Lost { ranges: Ranges, keys: Keys, now_seconds: u64 },
+    /// With `across`, the rows of those keys are read on all shards.
+    Lost { ranges: Ranges, keys: Keys, now_seconds: u64, across: Option<Across> },
     /// Y-1: a row if `system.functions` has one of these names, in lower case, and does not call it deterministic.
     Unsteady(BTreeSet<String>),
     /// Y-12: the time zone of the `rebuildUser`, in place of a partition.
@@ -283,6 +298,8 @@ pub enum Statement {
     },
     /// Sends what this Distributed table has queued.
     Flush(TableName),
+    /// Y-17: replaces a workload. The text is what follows `CREATE WORKLOAD`.
+    Workload(String),
     /// Stops the statement with this query id.
     Kill(String),
     /// Y-16: does nothing if the table exists.

@@ -83,7 +83,15 @@ impl SurveyedLogs {
             .retain(|(known, seconds)| *seconds >= oldest_seconds && found.iter().all(|(it, _)| it != known));
         self.writers.splice(..0, found);
         // If there are too many, those stay that a pause can harm.
-        self.writers.sort_by_key(|(it, _)| (!it.unwaited, !it.ignores_view_errors, it.queues_all_shards));
+        self.writers.sort_by_key(|(it, _)| {
+            (
+                !it.unwaited,
+                !it.breaks_off,
+                !it.ignores_view_errors,
+                it.queues_all_shards,
+                !it.workload.is_empty(),
+            )
+        });
         self.writers.truncate(WRITERS_MAX);
     }
 }

@@ -28,6 +28,8 @@ pub struct Request {
     pub readiness: Readiness,
     /// Where the owner's namespace may publish.
     pub databases: Vec<DatabaseScope>,
+    /// The workload that `holdWriters` of the access entry names.
+    pub workload: Option<String>,
     /// The rebuild creates its candidate from this. It is `None` if the spec names a candidate.
     pub definition: Option<Redesign>,
     pub dropped_columns: Vec<String>,

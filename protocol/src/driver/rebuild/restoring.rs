@@ -31,7 +31,11 @@ impl<'l> Restoring<'_, 'l> {
         let mut steps = vec![self.changes(Mark::Pause, own)];
         // A live table must merge, however long the other replicas take.
         steps[0].extend(self.changes(Mark::Hold, |table| self.is_new_target(table)));
-        for level in levels.iter().rev() {
+        // Y-12: a view could otherwise store an insert on its own shard, and be refused by another.
+        let sends_results = record.variant.runs_views() && record.variant.links_groups();
+        let is_switching = fate == Fate::Dispatched && !self.have_all_switched();
+        let feeders_wait = sends_results && (is_switching || !steps[0].is_empty());
+        for level in levels.iter().rev().filter(|_| !feeders_wait) {
             steps.push(self.changes(Mark::Pause, |table| level.contains(&table.name)));
         }
         if record.ending.is_some() && fate != Fate::Dispatched && (fate != Fate::Switched || audit.is_some())

@@ -1,11 +1,14 @@
-//! Y-2, Y-4, Y-7: sets the marks, and gives the tables their own settings back.
+//! Y-2, Y-4, Y-7: sets the marks, and gives the tables and the writers' workload their own settings back.
 
 use super::failure::done;
-use super::port::{RebuildPort, Statement};
+use super::port::{Order, RebuildPort, Statement};
 use super::run::Run;
 use super::stop::Step;
 use crate::authority::local::LocalOutcome;
+use crate::driver::intent::invariant;
 use crate::observation::rebuild::{Server, Table};
+use crate::rebuild::workload::Workload;
+use crate::record::rebuild::Rate;
 use crate::sql::marks::Mark;
 use crate::types::limits::DISPATCH_PERMIT_MS_MAX;
 
@@ -55,14 +58,37 @@ pub(super) async fn alter(run: &mut Run<'_, impl RebuildPort>, changes: Vec<Chan
         let set = Statement::Set { table: table.name.clone(), mark: *mark, value: value.clone() };
         run.journal.order(&server.uuid, set)
     });
-    // If this future is dropped, the statements count as unanswered.
-    let before = std::mem::replace(run.late_until_ms, run.now_ms() + LATE_MS);
-    let outcomes = run.journal.send(statements.collect()).await?;
-    if !outcomes.contains(&LocalOutcome::Unknown) {
-        *run.late_until_ms = before;
-    }
+    let orders = statements.collect();
+    let outcomes = send(run, orders).await?;
     for (Change { server, table, .. }, outcome) in sent.iter().zip(outcomes) {
         done(&format!("ALTER TABLE {} MODIFY SETTING", table.name.table), &server.label, outcome)?;
     }
     Ok(())
+}
+
+/// Y-17: gives the workload on each of these servers this rate.
+pub(super) async fn set_rates(
+    run: &mut Run<'_, impl RebuildPort>,
+    changes: Vec<(&Server, Workload, Rate)>,
+) -> Step<()> {
+    let mut orders = Vec::new();
+    for (server, workload, rate) in &changes {
+        let definition = workload.with_rate(rate).ok_or_else(invariant)?;
+        orders.push(run.journal.order(&server.uuid, Statement::Workload(definition)));
+    }
+    let outcomes = send(run, orders).await?;
+    for ((server, workload, _), outcome) in changes.iter().zip(outcomes) {
+        done(&format!("CREATE OR REPLACE WORKLOAD {}", workload.name), &server.label, outcome)?;
+    }
+    Ok(())
+}
+
+async fn send(run: &mut Run<'_, impl RebuildPort>, orders: Vec<Order>) -> Step<Vec<LocalOutcome>> {
+    // If this future is dropped, the statements count as unanswered.
+    let before = std::mem::replace(run.late_until_ms, run.now_ms() + LATE_MS);
+    let outcomes = run.journal.send(orders).await?;
+    if !outcomes.contains(&LocalOutcome::Unknown) {
+        *run.late_until_ms = before;
+    }
+    Ok(outcomes)
 }

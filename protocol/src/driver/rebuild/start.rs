@@ -137,6 +137,7 @@ fn without_tables(request: &Request) -> Rebuild {
         replaced: Vec::new(),
         feeders: Vec::new(),
         consumers: Vec::new(),
+        held: None,
         paused_ms: None,
         pauses_ms: Vec::new(),
         attempts: Attempts { generation: request.generation, pauses: 0 },

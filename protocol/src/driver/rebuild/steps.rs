@@ -1,5 +1,6 @@
 //! The way of a rebuild from its record to its pause. [`Steps::advance`] lists the steps.
 
+use super::closing::Closing;
 use super::compare::Comparer;
 use super::copier::{Copier, VIEW_CHANGED, changed, ends_of_views};
 use super::copy::{CopyState, RoundEnd};
@@ -77,6 +78,7 @@ impl Steps {
         let survey = self.survey_for_the_pause(run).await?;
         self.follow_the_log(run, &survey).await?;
         send_queued_inserts(run, &survey).await?;
+        wait_for_long_queries(run, &survey).await?;
         self.rehearse(run, &survey).await?;
         self.pause_and_switch(run, &survey).await
     }
@@ -126,8 +128,11 @@ impl Steps {
         let copiers = Copier::all(&run.record, &survey.snapshot)?;
         let drain_ms = time_the_drain(run, &survey.background(|_| true)).await?;
         // The source rows behind the target's parts in the survey are all below these blocks.
-        let needed =
-            if run.request.guards_history() { ends_of_views(run, &copiers).await? } else { Vec::new() };
+        let needed = if run.request.guards_history() {
+            ends_of_views(run, &survey.method, &copiers).await?
+        } else {
+            Vec::new()
+        };
         // More than a chunk may have arrived since the last round, and would again after the next survey.
         let mut round = self.catch_up(run, &survey.method).await;
         for _ in 1..REHEARSAL_ROUNDS_MAX {
@@ -276,8 +281,7 @@ impl Steps {
     }
 
     async fn pause_and_switch(&mut self, run: &mut Run<'_, impl RebuildPort>, survey: &Survey) -> Step<()> {
-        let (port, max_pause_ms) = (run.port, run.request.max_pause_ms);
-        if port.is_interrupted() || run.record.stage != Stage::Proved {
+        if run.port.is_interrupted() || run.record.stage != Stage::Proved {
             return Ok(());
         }
         pause::begin(run, survey).await?;
@@ -286,21 +290,41 @@ impl Steps {
             let by_user = run.view.refused_inserts.clone().unwrap_or_default();
             self.refused = Refused { by_user, until_ms: survey.snapshot.taken_ms() };
         }
+        let why = match self.switch(run, survey).await {
+            Ok(()) => waits(Rule::Y4, "the statement was not sent"),
+            Err(Stop::Wait(why)) => why,
+            Err(stop) => return Err(stop),
+        };
+        self.backoff = Some(Backoff { why, until_ms: run.now_ms() + (1_000 << run.record.attempts.pauses) });
+        Ok(())
+    }
+
+    /// `maxPauseSeconds` counts from when the first writer waits or is refused.
+    async fn switch(&mut self, run: &mut Run<'_, impl RebuildPort>, survey: &Survey) -> Step<()> {
+        let (port, mut left_ms) = (run.port, run.request.max_pause_ms);
+        if let Some(workload) = &survey.workload {
+            let waited_ms = Closing::new(port, workload, &survey.snapshot.servers).close(run).await?;
+            left_ms = left_ms.saturating_sub(waited_ms);
+        }
         let mut switch =
             Switch { run, copy: &mut self.copy, comparer: &mut self.comparer, survey, doing: "" };
-        let why = match within(port, max_pause_ms, switch.until_dispatched()).await {
-            Some(Ok(())) => waits(Rule::Y4, "the statement was not sent"),
-            Some(Err(Stop::Wait(why))) => why,
-            Some(Err(stop)) => return Err(stop),
+        let why = match within(port, left_ms, switch.until_dispatched()).await {
+            Some(result) => return result,
             None if port.is_interrupted() => {
                 waits(Rule::Y4, "the operator is stopping, or the object has changed")
             }
             None => waits(Rule::Y4, format!("maxPauseSeconds ran out while {}", switch.doing))
                 .because(FindingCause::PauseTooShort),
         };
-        self.backoff = Some(Backoff { why, until_ms: run.now_ms() + (1_000 << run.record.attempts.pauses) });
-        Ok(())
+        Err(why.into())
     }
+}
+
+/// Y-17: a query that outlasts a pause would keep the closed workload from draining.
+async fn wait_for_long_queries(run: &Run<'_, impl RebuildPort>, survey: &Survey) -> Step<()> {
+    let Some(workload) = &survey.workload else { return Ok(()) };
+    let mut closing = Closing::new(run.port, workload, &survey.snapshot.servers);
+    closing.outlast_running_queries(run.request.max_pause_ms).await.map(drop)
 }
 
 fn wait_for_admission<P>(run: &Run<'_, P>) -> Step<()> {
@@ -357,7 +381,7 @@ fn wait_for_checks_and_cutover<P>(run: &Run<'_, P>) -> Step<()> {
 
 fn with_the_same_design(survey: Survey, record: &Rebuild) -> Step<Survey> {
     match (&survey.variant, &record.variant) {
-        (Variant::Backfill(now), Variant::Backfill(first)) if now.design != first.design => {
+        (Variant::Backfill(now), Variant::Backfill(first)) if !now.has_the_views_of(first) => {
             Err(changed(Rule::Y12, VIEW_CHANGED))
         }
         (Variant::Rebalance(now), Variant::Rebalance(first)) if now.design != first.design => {

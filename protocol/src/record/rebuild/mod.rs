@@ -76,6 +76,9 @@ pub struct Rebuild {
     /// The same of the Kafka tables that feed it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) consumers: Vec<(String, String)>,
+    /// Y-17: the workload that the last pause has closed, or was about to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) held: Option<Held>,
     /// When the present pause began, by the wall clock.
     pub paused_ms: Option<u64>,
     /// The lengths of the last pauses.
@@ -127,6 +130,22 @@ pub(crate) struct Creation {
     pub(crate) is_replicated: bool,
     /// The target's definitions, settings and comments on all servers, when this was decided.
     pub(crate) target_designs: BTreeSet<Digest>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Held {
+    pub(crate) workload: String,
+    /// Its own rate on each server, which is stored before it is closed there.
+    pub(crate) rates: BTreeMap<ServerUuid, Rate>,
+}
+
+/// How many queries a workload admits. The numbers are spelled as in its definition.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) struct Rate {
+    pub(crate) per_second: String,
+    pub(crate) burst: String,
 }
 
 /// The pauses that were begun under one generation of the object. It is stored as a list of two.
@@ -244,6 +263,18 @@ impl Rebuild {
         self.attempts.pauses += 1;
     }
 
+    /// The rates of an earlier pause are kept, in case one of its statements has arrived late.
+    pub(crate) fn hold(&mut self, workload: Option<&String>) {
+        if self.held.as_ref().map(|it| &it.workload) != workload {
+            self.held = workload.map(|it| Held { workload: it.clone(), rates: BTreeMap::new() });
+        }
+    }
+
+    /// The workload whose queries may be waiting for the present pause.
+    pub fn closed_workload(&self) -> Option<&str> {
+        self.paused_ms.and(self.held.as_ref()).map(|it| it.workload.as_str())
+    }
+
     pub(crate) fn seal(&mut self) {
         self.stage = Stage::Sealed;
     }
@@ -285,7 +316,7 @@ impl Rebuild {
 
     /// The groups whose candidates can have rows of this one. What is proved or undone holds for them together.
     pub(crate) fn linked(&self, group: usize) -> Range<usize> {
-        if self.variant.crosses_shards() { 0..self.groups.len() } else { group..group + 1 }
+        if self.variant.links_groups() { 0..self.groups.len() } else { group..group + 1 }
     }
 
     /// Each such set once.

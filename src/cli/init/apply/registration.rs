@@ -1,4 +1,4 @@
-//! The PublicationCluster. One that exists keeps its spec, and gains only what `--rebuilds` and `--sql-requests` ask for.
+//! The PublicationCluster. One that exists keeps its spec, and gains only what `--rebuilds`, `--hold-writers` and `--sql-requests` ask for.
 
 use super::Stop;
 use super::object::{Home, Object};
@@ -84,7 +84,11 @@ async fn has_one_of(cluster: &Object, servers: &[Server]) -> Result<bool, Stop> 
 }
 
 fn extend_entry(cluster: &mut Object, at: usize, asked: &Value) -> Result<(), Stop> {
-    for (field, option) in [("rebuildUser", "--rebuilder-secret"), ("sqlRequests", "--sql-requests")] {
+    for (field, option) in [
+        ("rebuildUser", "--rebuilder-secret"),
+        ("holdWriters", "--hold-writers"),
+        ("sqlRequests", "--sql-requests"),
+    ] {
         let Some(value) = asked.get(field) else { continue };
         let path = format!("access[{at}].{field}");
         match cluster.fields()["spec"]["access"][at].get(field) {

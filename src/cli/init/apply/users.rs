@@ -52,6 +52,7 @@ fn needed_rights(setup: &Setup<'_>) -> Vec<String> {
     rights.extend(role.iter().map(|_| "CREATE ROLE ON *.*".to_owned()));
     rights
         .extend(setup.new_databases.iter().map(|name| format!("CREATE DATABASE ON {}.*", identifier(name))));
+    rights.extend(setup.new_workloads.first().map(|_| "CREATE RESOURCE ON *.*".to_owned()));
     let grants = render::all_grants(setup);
     for grantee in setup.args.accounts().iter().map(|account| account.user).chain(role.as_deref()) {
         let to = format!(" TO {}", identifier(grantee));

@@ -9,6 +9,7 @@ mod keys;
 pub(in crate::clickhouse) mod merged;
 pub(in crate::clickhouse) mod past;
 pub(in crate::clickhouse) mod rows;
+mod shards;
 pub(in crate::clickhouse) mod sums;
 
 pub(crate) use blocks::late_rows;
@@ -202,14 +203,17 @@ pub(in crate::clickhouse) fn writers(
     let in_the_time = since(from_seconds * 1_000) + &until.unwrap_or_default();
     let names: Vec<String> = tables.iter().map(|name| mentions(&name.table)).collect();
     Inner(format!(
-        "SELECT (('', who, place, head, called), toBool(unwaited), toBool(ignores), toBool(queues), toBool(is_strict), zone), last \
+        "SELECT (('', who, place, head, called), toBool(unwaited), toBool(ignores), toBool(queues), toBool(is_strict), zone, workload, toBool(is_limited), toBool(breaks)), last \
          FROM (SELECT toUInt64(max(event_time)) AS last, if(query_kind = 'AsyncInsertFlush', '', toValidUTF8(user)) AS who, \
          toValidUTF8(current_database) AS place, toValidUTF8(substring({up_to_rows}, 1, 32768)) AS head, {} AS called, \
          toUInt8({} AND ({} OR query_kind = 'AsyncInsertFlush')) AS unwaited, toUInt8({}) AS ignores, \
-         toUInt8({} AND NOT {} AND NOT {}) AS queues, toUInt8({}) AS is_strict, \
+         toUInt8({} AND NOT {} AND NOT {}) AS queues, toUInt8({}) AS is_strict, toValidUTF8(toString(Settings['workload'])) AS workload, \
+         toUInt8(Settings['max_execution_time'] NOT IN ('', '0')) AS is_limited, \
+         toUInt8(is_limited AND Settings['timeout_overflow_mode'] = 'break') AS breaks, \
          ifNull(nullIf(toString(Settings['session_timezone']), ''), serverTimezone()) AS zone FROM system.query_log WHERE {in_the_time} AND is_initial_query \
-         AND query_kind IN ('Insert', 'AsyncInsertFlush') AND ({}) \
-         GROUP BY who, place, head, called, unwaited, ignores, queues, is_strict, zone ORDER BY unwaited DESC, ignores DESC, queues LIMIT 2000)",
+         AND query_kind IN ('Insert', 'AsyncInsertFlush') AND ({} OR (breaks AND workload != '')) \
+         GROUP BY who, place, head, called, unwaited, ignores, queues, is_strict, zone, workload, is_limited, breaks \
+         ORDER BY unwaited DESC, breaks DESC, ignores DESC, queues, workload LIMIT 2000)",
         called(),
         off("wait_for_async_insert"),
         on("async_insert"),

@@ -2,6 +2,8 @@
 
 mod backfill;
 mod definition;
+mod history;
+mod neighbours;
 mod rebalance;
 mod scene;
 mod trial;
@@ -44,6 +46,8 @@ pub(super) struct Survey {
     has_buffer: bool,
     /// Each Kafka table, with the tables whose pause it meets first.
     pub(super) consumers: BTreeMap<TableName, Vec<TableName>>,
+    /// The workload that is closed for the pause.
+    pub(super) workload: Option<String>,
     /// It stands against a pause, but not against the copy.
     pub(super) unpausable: Option<Finding>,
     /// This snapshot has the feeders as well as the target and the candidate.
@@ -114,12 +118,13 @@ pub(super) async fn survey(
         view.changes = definition::changes(request, first.tables)?;
         definition::check_ttl(request, &method.mapping)?;
     }
+    method.warnings.extend(definition::check_distributed(&scene)?);
     let too_large_to_drop = described.storage.values().find_map(Storage::drop_warning);
     let variant = match &scene.variant {
         Variant::Plain => Variant::Plain,
         Variant::Backfill(backfill) => {
-            backfill::extend(&scene, &writers, &mut described, &mut method).await?;
-            Variant::Backfill(backfill.clone())
+            let shardings = backfill::extend(&scene, &writers, &mut described, &mut method).await?;
+            Variant::Backfill(Backfilling { shardings, ..backfill.clone() })
         }
         Variant::Rebalance(distributed) => {
             Variant::Rebalance(rebalance::extend(&scene, distributed, &mut described, &mut method).await?)
@@ -133,18 +138,20 @@ pub(super) async fn survey(
             .push("test build: only the comparison notices that copied rows have changed".to_owned());
         described.filtered.retain(|table| method.each().all(|it| it.mapping.old.name != *table));
     }
-    view.warnings = method.warnings.iter().cloned().chain(too_large_to_drop).collect();
+    view.warnings = Vec::from_iter(writers.warning(request));
+    view.warnings.extend(method.warnings.iter().cloned().chain(too_large_to_drop));
 
-    check_partitions(&sources, if variant.crosses_shards() { PARTITIONS_MAX / 2 } else { PARTITIONS_MAX })?;
+    check_partitions(&sources, if variant.links_groups() { PARTITIONS_MAX / 2 } else { PARTITIONS_MAX })?;
     check_servers(&described)?;
     let feeders = writers.inflow.feeders(&request.databases)?;
     let unpausable = writers.check(&scene)?;
-    let loses_history = backfill::check_history(&scene, logs, &writers, &method).await?;
+    let loses_history = history::check(&scene, logs, &writers, &method).await?;
     Ok(Survey {
         method,
         feeders,
         has_buffer: writers.inflow.has_buffer(),
         consumers: writers.inflow.consumers(),
+        workload: writers.workload.map(str::to_owned),
         unpausable: unpausable.or(loses_history),
         snapshot: scene.snapshot,
         holding: scene.activity.members.into_iter().flat_map(|it| it.holding).collect(),
@@ -169,6 +176,7 @@ async fn read_scene<'a, P: RebuildPort>(port: &'a P, request: &'a Request) -> Re
             source_uuids: snapshot.among(&ask.sources).iter().map(|(_, it)| it.uuid.clone()).collect(),
             routes,
             kept,
+            shardings: Vec::new(),
             marked: BTreeSet::new(),
             hidden_changes: 0,
         }),
@@ -176,9 +184,11 @@ async fn read_scene<'a, P: RebuildPort>(port: &'a P, request: &'a Request) -> Re
     Ok(Scene { port, request, activity, inlets, snapshot, variant })
 }
 
-/// Besides both tables, it describes the sources of the views and what these look up, or else the Distributed table.
+/// Besides both tables, it describes the sources of the views, their Distributed tables and what they look up, or else a rebalance's
+/// Distributed table.
 async fn describe(scene: &Scene<'_, impl RebuildPort>) -> Result<Description, Finding> {
     let mut others = Vec::from_iter(scene.variant.routes().iter().map(|it| it.source.clone()));
+    others.extend(scene.variant.routes().iter().filter_map(|it| it.through.clone()));
     others.extend(backfill::lookups(scene).await?);
     others.extend(scene.variant.rebalance().cloned());
     scene.port.describe(&scene.request.names, &others).await

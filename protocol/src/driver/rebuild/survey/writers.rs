@@ -5,16 +5,22 @@ use crate::admission::activity::Inlets;
 use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::RebuildPort;
 use crate::driver::rebuild::query_log::SurveyedLogs;
+use crate::driver::rebuild::request::Request;
 use crate::rebuild::mapping::Mapping;
 use crate::rebuild::writers::{Effect, Inflow, Profile, Writer, fires_view, unaccepted};
 use crate::sql::parse::TableName;
 use crate::types::finding::Finding;
 use std::collections::BTreeSet;
 
+const SET_UP: &str = "From ClickHouse 25.8, this writer can wait for the switch instead, without that risk. The platform team turns that on with holdWriters: see docs/guides/waiting-writers.md.";
+const JOIN: &str = "Put this writer into the workload of holdWriters, so that it waits for the switch. Its inserts outside the workload count for an hour.";
+
 pub(super) struct Writers<'a> {
     pub(super) inflow: Inflow<'a>,
     /// The recent inserts, unless a server logs no queries.
     pub(super) logged: Option<Vec<Writer>>,
+    /// The clients in this workload wait for the switch.
+    pub(super) workload: Option<&'a str>,
     on_clients: BTreeSet<Effect>,
     /// These are the effects on the writers inside ClickHouse: Kafka, Distributed and Buffer tables, and views.
     on_tables: BTreeSet<Effect>,
@@ -28,6 +34,10 @@ impl<'a> Writers<'a> {
         profiles: &[Profile],
         mapping: Option<&Mapping>,
     ) -> Result<Self, Finding> {
+        let workload = scene.request.workload.as_deref().filter(|_| can_hold(scene));
+        if let Some(name) = workload {
+            scene.port.schedulers().await?.iter().find_map(|it| it.objection(name)).map_or(Ok(()), Err)?;
+        }
         let is_sharded = Pair::first_of_groups(&scene.pairs()?).len() > 1;
         let inflow = Inflow::new(scene.inlets.clone(), &scene.snapshot, is_sharded);
         let tables = scene.inlets.tables().cloned().collect();
@@ -36,7 +46,21 @@ impl<'a> Writers<'a> {
         if let Some(mapping) = mapping {
             on_tables.extend(inflow.on_forwarders(logged.as_deref().unwrap_or_default(), mapping));
         }
-        Ok(Self { on_clients: inflow.on_clients(logged.as_deref(), mapping), on_tables, inflow, logged })
+        let on_clients = inflow.on_clients(logged.as_deref(), mapping, workload);
+        Ok(Self { inflow, logged, workload, on_clients, on_tables })
+    }
+
+    /// What the preview says of `holdWriters`.
+    pub(super) fn warning(&self, request: &Request) -> Option<String> {
+        let name = request.workload.as_ref()?;
+        Some(match self.workload {
+            Some(_) => format!(
+                "all queries of the workload {name} wait during the switch, also those on other tables"
+            ),
+            None => format!(
+                "the writers in the workload {name} do not wait, because a view writes through a Distributed table, whose queue must be sent in the pause"
+            ),
+        })
     }
 
     /// The writers with a risk come first.
@@ -57,12 +81,18 @@ impl<'a> Writers<'a> {
     /// It fails if the copy must not run, and gives what only stands against a pause.
     pub(super) fn check(&self, scene: &Scene<'_, impl RebuildPort>) -> Result<Option<Finding>, Finding> {
         let (request, pairs) = (scene.request, scene.pairs()?);
-        let of_tables = self.inflow.unpausable().or(unaccepted(&self.on_tables, &request.accepted));
+        let of_tables = self.inflow.unpausable().or(unaccepted(&self.on_tables, &request.accepted, None));
         let unpausable = of_tables.or(pairs.iter().find_map(Pair::detached_parts));
+        let offer = can_hold(scene).then_some(if self.workload.is_some() { JOIN } else { SET_UP });
         // With a manual cutover, a view can be detached or changed just before the switch.
         let against = fires_view(&pairs[0].tables.new.name, &scene.activity)
-            .or(unaccepted(&self.on_clients, &request.accepted))
+            .or(unaccepted(&self.on_clients, &request.accepted, offer))
             .or(unpausable.clone().filter(|_| !request.manual));
         against.map_or(Ok(unpausable), Err)
     }
+}
+
+/// Y-17: the queued results of a view are sent in the pause, and would wait in the closed workload of their writer.
+fn can_hold<P>(scene: &Scene<'_, P>) -> bool {
+    scene.variant.routes().iter().all(|it| it.through.is_none())
 }

@@ -1,0 +1,230 @@
+//! Y-17: the ClickHouse workload in which writers wait for the switch, and what it needs of a server.
+//!
+//! A query takes a slot of its workload before it looks up its table, so an insert that waits there reaches the new table. The
+//! operator closes a workload by lowering its rate. It never changes the number of slots, which can crash a busy server.
+
+use crate::admission::preflight::Grant;
+use crate::admission::preflight::grants::holds;
+use crate::admission::preflight::versions::line;
+use crate::record::rebuild::Rate;
+use crate::sql::parse::TableName;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::rule::Rule;
+use serde::Deserialize;
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+/// The first server line whose query slots are tested.
+const TESTED_FROM: (u32, u32) = (25, 8);
+const SLOTS: &str = "max_concurrent_queries";
+const PER_SECOND: &str = "max_queries_per_second";
+const BURST: &str = "max_burst_queries";
+/// This admits one query in eleven days. A rate of 0 would mean no limit.
+const CLOSED: &str = "0.000001";
+/// Each right of the operator's user, with the groups that include it.
+const RIGHTS: [(&str, &[&str]); 3] = [
+    ("CREATE WORKLOAD", &["CREATE"]),
+    ("DROP WORKLOAD", &["DROP"]),
+    ("SYSTEM FLUSH ASYNC INSERT QUEUE", &["SYSTEM FLUSH", "SYSTEM"]),
+];
+pub(crate) const SET_UP: &str = "The platform team runs the statements that `grants` prints on every replica, or `init --apply --rebuilds --hold-writers`.";
+
+/// A row of `system.workloads`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+pub struct Workload {
+    pub name: String,
+    /// It is empty for the root.
+    pub parent: String,
+    pub create_query: String,
+}
+
+impl Workload {
+    /// Where the definition has the value of this setting, provided that it has exactly one, and that is a limit.
+    fn value_at(&self, setting: &str) -> Option<Range<usize>> {
+        let (before, after) = self.create_query.split_once(&format!(" {setting} = "))?;
+        let value = after.split([',', ' ']).next()?;
+        let start = self.create_query.len() - after.len();
+        let is_alone = !before.contains(setting) && !after.contains(setting);
+        (is_alone && is_limit(value)).then(|| start..start + value.len())
+    }
+
+    pub(crate) fn rate(&self) -> Option<Rate> {
+        let value = |setting| Some(self.create_query[self.value_at(setting)?].to_owned());
+        Some(Rate { per_second: value(PER_SECOND)?, burst: value(BURST)? })
+    }
+
+    pub fn is_closed(&self) -> bool {
+        self.rate().is_some_and(|it| it.per_second.parse::<f64>() == CLOSED.parse())
+    }
+
+    /// What follows `CREATE WORKLOAD` in a definition that differs from this one only by its rate.
+    pub(crate) fn with_rate(&self, rate: &Rate) -> Option<String> {
+        let mut changed = self.clone();
+        for (setting, value) in [(PER_SECOND, &rate.per_second), (BURST, &rate.burst)] {
+            let at = changed.value_at(setting).filter(|_| is_limit(value))?;
+            changed.create_query.replace_range(at, value);
+        }
+        changed.create_query.strip_prefix("CREATE WORKLOAD ").map(str::to_owned)
+    }
+}
+
+fn is_limit(value: &str) -> bool {
+    value.parse::<f64>().is_ok_and(|it| it > 0.0 && it.is_finite())
+}
+
+/// Each server gets another burst below 1. Servers that then show the same one share their workloads through Keeper.
+pub(crate) fn closed_rate(server: usize) -> Rate {
+    Rate { per_second: CLOSED.to_owned(), burst: format!("0.001{server:03}") }
+}
+
+/// What is going on in a workload on one server.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Traffic {
+    /// It is the default if the server has no such workload.
+    pub workload: Workload,
+    /// The scheduler admits no further query.
+    pub is_throttled: bool,
+    /// No query has a slot.
+    pub is_vacant: bool,
+    /// These include the flushes of asynchronous inserts, which take no slot.
+    pub running: Vec<Occupant>,
+}
+
+impl Traffic {
+    pub(crate) fn admits_nothing(&self) -> bool {
+        self.workload.is_closed() && self.is_throttled
+    }
+
+    pub(crate) fn is_idle(&self) -> bool {
+        self.admits_nothing() && self.is_vacant && self.running.is_empty()
+    }
+}
+
+/// A query that is running in the workload.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+pub struct Occupant {
+    pub id: String,
+    /// It is empty for the flush of asynchronous inserts.
+    pub user: String,
+    pub elapsed_ms: u64,
+    /// It is an insert with `distributed_foreground_insert`, so it may be waiting for a slot on another shard.
+    pub is_foreground: bool,
+}
+
+impl Occupant {
+    /// How the status names it.
+    pub(crate) fn text(&self) -> String {
+        let what = match self.user.as_str() {
+            "" => "an asynchronous insert".to_owned(),
+            user => format!("a query of user {user}"),
+        };
+        if self.is_foreground { what + " with distributed_foreground_insert = 1" } else { what }
+    }
+}
+
+/// How one server schedules queries.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Scheduler {
+    /// How messages name the server.
+    pub server: String,
+    pub version: String,
+    pub workloads: Vec<Workload>,
+    pub has_query_resource: bool,
+    /// The server has `throw_on_unknown_workload`.
+    pub refuses_unknown_workloads: bool,
+    /// The workloads in which the queries of the operator and of the `rebuildUser` run.
+    pub own_workloads: BTreeSet<String>,
+    /// The grants of the operator's user.
+    pub grants: Vec<Grant>,
+}
+
+impl Scheduler {
+    pub fn is_supported(&self) -> bool {
+        line(&self.version) >= Some(TESTED_FROM)
+    }
+
+    pub fn workload(&self, name: &str) -> Option<&Workload> {
+        self.workloads.iter().find(|it| it.name == name)
+    }
+
+    pub fn has_children(&self, name: &str) -> bool {
+        self.workloads.iter().any(|it| it.parent == name)
+    }
+
+    /// What stands against this workload, and cannot be remedied by creating or granting something.
+    pub fn misfit(&self, name: &str) -> Option<Finding> {
+        let lacks_a_limit = |it: &Workload| it.rate().is_none() || it.value_at(SLOTS).is_none();
+        let (why, remedy) = if !self.is_supported() {
+            ("needs ClickHouse 25.8 or newer", "Upgrade the server, or do without holdWriters.")
+        } else if name == "default" || self.own_workloads.contains(name) {
+            (
+                "would hold the operator's own queries",
+                "Give the writers a workload of their own. The operator's user, the rebuildUser and the user in remote_servers must be outside it.",
+            )
+        } else if self.has_children(name) {
+            ("has other workloads in it", "Name the workload that the writers have in their settings.")
+        } else if self.workload(name).is_some_and(lacks_a_limit) {
+            (
+                "needs one value each for max_concurrent_queries, max_queries_per_second and max_burst_queries",
+                "Create another workload with all three, and move the writers to it. Changing the slots of a busy workload can crash ClickHouse.",
+            )
+        } else {
+            return None;
+        };
+        Some(unusable(name, &self.server, why).remedied(remedy))
+    }
+
+    /// Why the operator could not hold writers in this workload.
+    pub fn objection(&self, name: &str) -> Option<Finding> {
+        let anything = TableName { database: String::new(), table: String::new() };
+        let lacking = RIGHTS.iter().filter(|(right, groups)| !holds(&self.grants, right, groups, &anything));
+        let lacking = Vec::from_iter(lacking.map(|(right, _)| *right)).join(", ");
+        let missing = if self.workload(name).is_none() {
+            Some("does not exist".to_owned())
+        } else if !self.has_query_resource {
+            Some("holds nothing, because no resource schedules queries".to_owned())
+        } else {
+            (!lacking.is_empty())
+                .then(|| format!("cannot be closed, because the operator's user lacks {lacking}"))
+        };
+        self.misfit(name).or(missing.map(|why| unusable(name, &self.server, &why).remedied(SET_UP)))
+    }
+}
+
+pub(crate) fn unusable(name: &str, server: &str, why: &str) -> Finding {
+    Rule::Y17
+        .blocks(ErrorCode::CapabilityMissing, format!("holdWriters: on {server} the workload {name} {why}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn workload(definition: &str) -> Workload {
+        Workload { create_query: format!("CREATE WORKLOAD {definition}"), ..Workload::default() }
+    }
+
+    // proves: Y-17
+    #[test]
+    fn closing_and_opening_change_only_the_rate() {
+        let own = "w IN `all` SETTINGS max_burst_queries = 20. FOR slots, max_concurrent_queries = 7, max_queries_per_second = 500";
+        let closed = workload(&workload(own).with_rate(&closed_rate(1)).unwrap());
+        assert_eq!(closed, workload(&own.replace("20.", "0.001001").replace("500", "0.000001")));
+        assert!(closed.is_closed() && !workload(own).is_closed());
+        assert_eq!(closed.with_rate(&workload(own).rate().unwrap()).unwrap(), own);
+        assert_eq!(closed.with_rate(&Rate { burst: "1, weight = 2".to_owned(), ..closed_rate(0) }), None);
+    }
+
+    // proves: Y-17
+    #[test]
+    fn a_rate_that_is_missing_unlimited_or_repeated_cannot_be_closed() {
+        for rate in [
+            "weight = 1",
+            "max_queries_per_second = 0",
+            "max_queries_per_second = 1, max_queries_per_second = 2 FOR slots",
+        ] {
+            assert_eq!(workload(&format!("w SETTINGS max_burst_queries = 5, {rate}")).rate(), None, "{rate}");
+        }
+    }
+}

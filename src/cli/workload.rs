@@ -1,0 +1,123 @@
+//! Y-17: the statements that set up `holdWriters`, for `grants` and `init`. None of them replaces anything.
+
+use super::grants::{Reason, Statement};
+use crate::api::ExtendedCluster;
+use publication_protocol::quoting::identifier;
+use publication_protocol::rule::Rule;
+use publication_protocol::unstable::rebuild::Scheduler;
+use std::collections::BTreeSet;
+
+const ROOT: &str = "all_queries";
+/// No server reaches these limits. They exist so that closing the workload only has to change a number.
+const LIMITS: &str =
+    "max_concurrent_queries = 1000000, max_queries_per_second = 1000000, max_burst_queries = 1000000";
+
+/// Parses the value of `--hold-writers`.
+pub(super) fn name(text: &str) -> Result<String, &'static str> {
+    let is_plain = text.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'_');
+    if !is_plain || text.len() > 63 || !text.starts_with(char::is_alphabetic) {
+        return Err("use at most 63 letters, digits and underscores, a letter first");
+    }
+    if ["default", ROOT].contains(&text) {
+        return Err("name a workload that only the writers have");
+    }
+    Ok(text.to_owned())
+}
+
+fn resource(on_cluster: &str) -> String {
+    format!("CREATE RESOURCE IF NOT EXISTS query_slots{on_cluster} (QUERY)")
+}
+
+fn root(on_cluster: &str) -> String {
+    format!("CREATE WORKLOAD IF NOT EXISTS {ROOT}{on_cluster}")
+}
+
+fn leaf(name: &str, on_cluster: &str, root: &str) -> String {
+    format!(
+        "CREATE WORKLOAD IF NOT EXISTS {}{on_cluster} IN {} SETTINGS {LIMITS}",
+        identifier(name),
+        identifier(root)
+    )
+}
+
+pub(super) fn rights(operator: &str) -> Statement {
+    let rights = [
+        ("CREATE WORKLOAD", "a rebuild closes the writers' workload for its switch, and opens it again"),
+        ("DROP WORKLOAD", "CREATE OR REPLACE needs it too"),
+        ("SYSTEM FLUSH ASYNC INSERT QUEUE", "queued inserts are stored before the pause"),
+    ];
+    Statement {
+        sql: format!(
+            "GRANT {} ON *.* TO {}",
+            rights.map(|(right, _)| right).join(", "),
+            identifier(operator)
+        ),
+        rights: rights.map(|(right, why)| Reason { right, rule: Rule::Y17.id(), why }).into(),
+        note: None,
+    }
+}
+
+/// Everything for the workloads that the object names. `grants` asks no server, so notes say what to leave out.
+pub(super) fn for_object(object: &ExtendedCluster, operator: &str) -> Vec<Statement> {
+    let held = object.additions().access.iter().filter_map(|it| it.hold_writers.as_ref());
+    let names = BTreeSet::from_iter(held.map(|it| &it.workload));
+    if names.is_empty() {
+        return Vec::new();
+    }
+    let noted = |sql, note| Statement { sql, rights: Vec::new(), note: Some(note) };
+    let mut all = vec![
+        rights(operator),
+        noted(
+            resource(""),
+            "Leave this out if system.resources has a QUERY resource. With throw_on_unknown_workload, first give every user a workload.",
+        ),
+        noted(root(""), "Leave this out if system.workloads has a root, and name that root below."),
+    ];
+    let join = "Put each writer into this workload: ALTER USER … MODIFY SETTING workload = '…'";
+    all.extend(names.iter().map(|name| noted(leaf(name, "", ROOT), join)));
+    all
+}
+
+/// The statements that add what these servers lack, or why a person has to decide.
+pub(super) fn missing(servers: &[Scheduler], name: &str, on_cluster: &str) -> Result<Vec<String>, String> {
+    if let Some(why) = servers.iter().find_map(|it| it.misfit(name)) {
+        return Err(format!("{}. {}", why.message, why.remedy.unwrap_or_default()));
+    }
+    let by_hand = |why: &str, statement: String| {
+        format!("--hold-writers: {why}. Decide on that, and run this yourself:\n\n{statement}")
+    };
+    let mut statements = Vec::new();
+    for server in servers.iter().filter(|it| !it.has_query_resource) {
+        let mut others = server.workloads.iter().filter(|it| it.name != name);
+        if server.refuses_unknown_workloads
+            || others
+                .any(|it| it.create_query.contains("_queries =") || it.create_query.contains("max_queries_"))
+        {
+            let why = "a resource for queries would put throw_on_unknown_workload, or the query limits of your workloads, into effect";
+            return Err(by_hand(why, resource(on_cluster)));
+        }
+        statements = vec![resource(on_cluster)];
+    }
+    if servers.iter().all(|it| it.workload(name).is_some()) {
+        return Ok(statements);
+    }
+    let roots = Vec::from_iter(servers.iter().map(|server| {
+        server.workloads.iter().find(|it| it.parent.is_empty()).map_or(ROOT, |it| it.name.as_str())
+    }));
+    let parent = roots.first().copied().unwrap_or(ROOT);
+    let leaf = leaf(name, on_cluster, parent);
+    if roots.iter().any(|it| *it != parent) {
+        return Err(by_hand("the servers have different root workloads", leaf));
+    }
+    if parent != ROOT && !servers.iter().all(|it| it.has_children(parent)) {
+        return Err(by_hand(
+            "queries may use your only workload, which they cannot once it has another in it",
+            leaf,
+        ));
+    }
+    if servers.iter().any(|it| it.workloads.is_empty()) {
+        statements.push(root(on_cluster));
+    }
+    statements.push(leaf);
+    Ok(statements)
+}
