@@ -57,7 +57,10 @@ pub(super) fn main(args: Args) -> ExitCode {
         lease_seconds: args.lease_duration_seconds,
         pod: args.pod_name,
     });
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
+    // The pause of a rebuild is nested so deeply that a debug build overflows the default of 2 MiB.
+    let stack_bytes = 8 << 20;
+    let runtime =
+        tokio::runtime::Builder::new_multi_thread().thread_stack_size(stack_bytes).enable_all().build();
     let ran = runtime.map_err(Failure::from).and_then(|runtime| {
         runtime.block_on(async {
             let kubernetes = args.access.config().await?;

@@ -308,7 +308,7 @@ impl Steps {
         }
         let mut switch =
             Switch { run, copy: &mut self.copy, comparer: &mut self.comparer, survey, doing: "" };
-        let why = match within(port, left_ms, switch.until_dispatched()).await {
+        let why = match within(port, left_ms, Box::pin(switch.until_dispatched())).await {
             Some(result) => return result,
             None if port.is_interrupted() => {
                 waits(Rule::Y4, "the operator is stopping, or the object has changed")
