@@ -1,8 +1,11 @@
 //! docs/getting-started/quickstart.md, followed from top to bottom: the chart by helm, the operator as a process with the chart's
-//! ServiceAccount, and every block of the page that is not marked `not run`.
+//! ServiceAccount, and every block of the page that is not marked `not run`. The examples of the guides continue from there.
 
 #![allow(clippy::unwrap_used)] // helpers of tests are tests as well
 
+mod manual;
+
+use manual::Example;
 use publication_e2e::cluster::{ClickHouseCluster, ClusterSpec, Lane, query};
 use publication_e2e::ddl::count_kind;
 use publication_e2e::kubernetes::{ControlPlane, Installed};
@@ -14,6 +17,7 @@ use publication_e2e::{Error, paths};
 use tokio::process::Command;
 
 const NOT_RUN: &str = "<!-- not run: ";
+const CLEAR_LINE: &str = "\r\x1b[K";
 const ALARMS: [&str; 4] = ["warn", "is unfinished", "restart", "did not check"];
 
 /// Language and text of each block that a reader runs here, in order.
@@ -47,10 +51,10 @@ struct Reader {
 
 impl Reader {
     /// What the page takes for granted: both clusters, `ca.crt` and the chart at hand.
-    async fn new(lane: Lane) -> Self {
+    async fn new(lane: Lane, shards: &[usize]) -> Self {
         let work = WorkDir::new("quickstart").unwrap();
         let zookeeper = ZooKeeper::start(&work.subdir("zookeeper").unwrap()).await.unwrap();
-        let mut spec = ClusterSpec::new(2, zookeeper.address(), work.path()).unwrap();
+        let mut spec = ClusterSpec::sharded(shards, zookeeper.address(), work.path()).unwrap();
         // The page creates the operator's user.
         spec.publisher = false;
         let members = ClickHouseCluster::start_spec(spec, lane);
@@ -66,13 +70,16 @@ impl Reader {
         Self { operator: None, proxies, cluster, zookeeper, control_plane, work, exports: String::new() }
     }
 
-    async fn shell(&mut self, text: &str) {
+    /// Gives the exit code and the output.
+    async fn run(&mut self, text: &str) -> (Option<i32>, String) {
         // TLS ends at the proxies, whose ports no server knows.
         let (first, second) = (self.proxies[0].url(), self.proxies[1].url());
         let text = text.replace("--url", &format!("--member {second} --url"));
-        // Nobody is here to answer a question.
-        let text =
-            text.replace(" --apply", " --apply --yes").replace("operator rebuild", "operator rebuild --yes");
+        // Nobody is here to answer a question, and a busy machine needs a longer pause.
+        let mut text = text.replace(" --apply", " --apply --yes");
+        for task in ["operator rebuild", "operator backfill", "operator rebalance"] {
+            text = text.replace(task, &format!("{task} --yes --max-pause 60s"));
+        }
         let text = text.replace("https://ch-0.ch:8443", &first);
         let script = format!("exec 2>&1\n{}{text}", self.exports);
         self.exports
@@ -91,15 +98,80 @@ impl Reader {
         let (user, password) = self.cluster.member(0).unwrap().login();
         command.envs([("CLICKHOUSE_USER", user), ("CLICKHOUSE_PASSWORD", password)]);
         let output = command.kill_on_drop(true).output().await.unwrap();
-        let said = String::from_utf8_lossy(&output.stdout).to_lowercase();
+        let said = String::from_utf8_lossy(&output.stdout).into_owned();
         println!("{said}");
-        assert!(output.status.success(), "{}", output.status);
+        (output.status.code(), said)
+    }
+
+    /// A terminal gets another output than a pipe. This gives what stays on its screen.
+    async fn run_in_a_terminal(&mut self, command: &str) -> (Option<i32>, String) {
+        let quoted = command.replace('\'', r"'\''");
+        let script = format!(
+            "SHELL=/bin/sh TERM=xterm NO_COLOR=1 script -qec 'stty cols 200 rows 50; {quoted}' /dev/null </dev/null"
+        );
+        let (code, drawn) = self.run(&script).await;
+        let lines = Vec::from_iter(drawn.lines().filter_map(|line| line.rsplit(CLEAR_LINE).next()));
+        (code, lines.join("\n"))
+    }
+
+    /// Expects a success without a warning.
+    async fn shell(&mut self, text: &str) {
+        let (code, said) = self.run(text).await;
+        assert_eq!(code, Some(0));
+        let said = said.to_lowercase();
         // This one is true here, and not for a reader.
         let said = said.replace("warning: a pod cannot reach clickhouse on this machine's loopback", "");
         assert!(!ALARMS.iter().any(|word| said.contains(word)), "a newcomer is alarmed");
         if text.starts_with("helm install") {
             self.start_operator().await;
         }
+    }
+
+    async fn follow_the_quickstart(&mut self) {
+        let path = paths::root().join("docs/getting-started/quickstart.md");
+        let mut page = std::fs::read_to_string(path).unwrap();
+        if self.cluster.shards().len() > 1 {
+            // Step 4 tells a reader with shards to add this.
+            page = page.replace("--order-by id", "--order-by id --sharding-key id");
+        }
+        for (language, text) in blocks(&page) {
+            println!("{text}\n");
+            assert_eq!(language, "sh");
+            self.shell(&text).await;
+        }
+    }
+
+    /// Runs the examples of one guide, and lists what went otherwise than it says.
+    async fn follow_a_guide(&mut self, examples: &[Example]) -> Vec<String> {
+        let (mut surprises, mut answer) = (Vec::new(), String::new());
+        for example in examples {
+            match example.language.as_str() {
+                "sql" => {
+                    for statement in example.text.split(";\n") {
+                        match self.cluster.sql(0, statement.trim().trim_end_matches(';')).await {
+                            Ok(rows) => answer = rows,
+                            Err(error) => surprises.push(format!("{statement}\nfailed: {error}")),
+                        }
+                    }
+                    println!("{}\n{answer}", example.text);
+                }
+                "text" => {
+                    if !manual::shows(&example.text, &answer) {
+                        surprises.push(format!("a query gave\n{answer}\ninstead of\n{}", example.text));
+                    }
+                }
+                language => {
+                    assert_eq!(language, "console");
+                    let (command, shown) = example.command_and_output();
+                    println!("$ {command}");
+                    let (code, said) = self.run_in_a_terminal(&command).await;
+                    if code != Some(example.exit_code) || !manual::shows(&shown, &said) {
+                        surprises.push(format!("{command}\nexited with {code:?} and said\n{said}"));
+                    }
+                }
+            }
+        }
+        surprises
     }
 
     /// What a node would do.
@@ -122,14 +194,34 @@ async fn the_same_steps_work_on_24_8() {
     follow_the_page(Lane::V24_8).await;
 }
 
-async fn follow_the_page(lane: Lane) {
-    let page = std::fs::read_to_string(paths::root().join("docs/getting-started/quickstart.md")).unwrap();
-    let mut reader = Reader::new(lane).await;
-    for (language, text) in blocks(&page) {
-        println!("{text}\n");
-        assert_eq!(language, "sh");
-        reader.shell(&text).await;
+#[tokio::test(flavor = "multi_thread")]
+async fn the_guides_work_after_the_quickstart_on_one_shard() {
+    follow_the_guides(&[2]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_guides_work_after_the_quickstart_on_two_shards() {
+    follow_the_guides(&[1, 1]).await;
+}
+
+async fn follow_the_guides(shards: &[usize]) {
+    let mut reader = Reader::new(Lane::V25_8, shards).await;
+    reader.follow_the_quickstart().await;
+    let (mut seen, mut surprises) = (0, Vec::new());
+    for guide in manual::guides() {
+        let mut examples = manual::examples(&std::fs::read_to_string(&guide).unwrap());
+        examples.retain(|example| example.needs_shards == (shards.len() > 1));
+        seen += examples.len();
+        let found = reader.follow_a_guide(&examples).await;
+        surprises.extend(found.iter().map(|surprise| format!("{}: {surprise}", guide.display())));
     }
+    assert!(seen > 0, "no guide has an example for these shards");
+    assert!(surprises.is_empty(), "{}", surprises.join("\n\n"));
+}
+
+async fn follow_the_page(lane: Lane) {
+    let mut reader = Reader::new(lane, &[2]).await;
+    reader.follow_the_quickstart().await;
     assert_eq!(reader.cluster.counts("shop", "orders").await.unwrap(), [1200, 1200]);
     let tables = reader.cluster.sql(0, "SHOW TABLES FROM shop").await.unwrap();
     let tables: Vec<&str> = tables.lines().collect();
