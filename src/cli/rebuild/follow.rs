@@ -282,8 +282,7 @@ fn options_for(error: &ErrorStatus) -> &'static str {
             "\nThe option for spec.maxPauseSeconds is --max-pause."
         }
         Some(Rule::Y9 | Rule::Y11) => ACCEPT,
-        Some(Rule::Y12) if is(ErrorCode::TargetInvalid) => ACCEPT,
-        Some(Rule::Y12) if is(ErrorCode::CandidateInvalid) => ACCEPT_OR_KEEP,
+        Some(Rule::Y12) if is(ErrorCode::TargetInvalid) || is(ErrorCode::CandidateInvalid) => ACCEPT_OR_KEEP,
         Some(Rule::Y13) => ACCEPT_OR_KEEP,
         Some(Rule::Y14) if is(ErrorCode::DependentsPresent) => ACCEPT,
         Some(Rule::Y16) if is(ErrorCode::RowCountMismatch) => ACCEPT,
@@ -343,16 +342,17 @@ fn switched(object: &TableRebuild, status: &TableRebuildStatus) -> String {
         "{} has {has}. Inserts were paused for {}.\n{}The old table is retained as {}.{more}",
         Table::of_rebuild(object).name(),
         Vec::from_iter(status.pause_milliseconds.iter().map(shown)).join(" and "),
-        status.comparison.as_ref().map(compared).unwrap_or_default(),
+        status.comparison.as_ref().map(|it| compared(it, object.spec.backfill.is_some())).unwrap_or_default(),
         status.retained_table.as_deref().unwrap_or_default(),
     )
 }
 
-fn compared(comparison: &RebuildComparison) -> String {
+fn compared(comparison: &RebuildComparison, is_backfill: bool) -> String {
     let RebuildComparison { rows, rows_left_out, columns_left_out, query_log_missing } = comparison;
     let mut text = format!("{rows} rows were compared before the switch.\n");
     if *rows_left_out > 0 {
-        text += &format!("Not compared: {rows_left_out} rows that expire soon or arrived last.\n");
+        let or = if is_backfill { ", or whose source merges rows and has no exact sum" } else { "" };
+        text += &format!("Not compared: {rows_left_out} rows that expire soon or arrived last{or}.\n");
     }
     if !columns_left_out.is_empty() {
         text += &format!("Not compared: the values of {}.\n", columns_left_out.join(", "));
