@@ -5,6 +5,7 @@ use super::query::{called, find, name};
 use super::select::{ALIASES_DEEP, Select};
 use crate::rebuild::aggregates::plain;
 use crate::rebuild::criteria::Aggregate;
+use crate::rebuild::expression::reads;
 use crate::rebuild::mapping::Mapping;
 use crate::rebuild::side::{Column, Family, Side};
 use crate::sql::parse::{Token, parenthesised, render, split_list, tokenize};
@@ -102,9 +103,13 @@ impl Reading<'_> {
     /// Whether a view without GROUP BY leaves the same merges to the target.
     fn passes_sums_on(&self) -> bool {
         let new = &self.mapping.new;
+        let is_filled = |column: &Column| self.mapping.inserted(&column.name).is_some();
         let fits = |column: &Column| match new.merge_of(column) {
+            None if !is_filled(column) => {
+                reads(&column.default, &new.columns).iter().all(|it| it.is_stored() && !new.combines(it))
+            }
             None => self.reads_only_keys(&[Token::Quoted(column.name.clone())]),
-            Some(_) if self.mapping.inserted(&column.name).is_none() => column.default.is_empty(),
+            Some(_) if !is_filled(column) => column.default.is_empty(),
             merge => self.origin(column).and_then(|it| self.source.merge_of(it)) == merge,
         };
         new.merges_rows() && new.stored_columns().into_iter().all(fits)
