@@ -134,8 +134,8 @@ async fn named_columns(s: &mut Stage) -> Result<()> {
     for suffix in ["", "__pub_new", "_raw"] {
         let like = format!("{{db}}.{}{suffix}", model.target);
         let create = format!("CREATE TABLE IF NOT EXISTS {{table}}{suffix} AS {like}");
-        // This is the default, which the test servers turn off.
-        trial.sql_with(0, &create, &[("fsync_metadata", "1")]).await?;
+        // These are defaults, which the test servers turn off.
+        trial.sql_with(0, &create, &[("fsync_metadata", "1"), ("log_profile_events", "1")]).await?;
     }
     trial.create_views("", &[QUERY]).await?;
     load(&trial).await?;
