@@ -17,8 +17,10 @@ const RISKS: [&str; 3] = ["LostHistory", "OtherBatches", "Deduplication"];
 // proves: Y-12, Y-13
 pub async fn local(s: &mut Stage) -> Result<()> {
     s.allow_rebuilds(|_| {}).await?;
-    play_selected(s, LOCAL.map(|it| (it.name, it)), async |trial, schema| play(trial, schema, None).await)
-        .await
+    let mut inputs = LOCAL.map(|it| (it.name, it)).to_vec();
+    // 24.8 cannot create the view with a UNION.
+    inputs.retain(|(_, it)| s.lane != Lane::V24_8 || !it.views[0].contains("{union}"));
+    play_selected(s, inputs, async |trial, schema| play(trial, schema, None).await).await
 }
 
 // proves: Y-12, Y-13
