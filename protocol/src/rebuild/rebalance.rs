@@ -4,7 +4,7 @@ use super::criteria::Criteria;
 use super::expression::{objection, reads};
 use super::identity::Scan;
 use super::method::{Method, Unit};
-use super::side::{Column, Family, Side, Structure};
+use super::side::{Family, Side, Structure};
 use super::storage::Storage;
 use crate::admission::activity::{ActivityAnswer, Inlets};
 use crate::admission::distribution::{Layout, LayoutAnswer};
@@ -12,7 +12,6 @@ use crate::observation::inventory::Inventory;
 use crate::observation::rebuild::Both;
 use crate::rebuild::chunk::scaled;
 use crate::record::rebuild::Variant;
-use crate::sql::data_type::Type;
 use crate::sql::distributed::Distributed;
 use crate::sql::parentheses::without_redundant;
 use crate::sql::parse::{TableName, Token, render};
@@ -163,7 +162,10 @@ impl Sharding {
             (Family::Plain, _) => {}
             (Family::Summing | Family::Aggregating, _) => {
                 method.criteria = Criteria::of(mapping, true, true);
-                let narrow = new.columns.iter().filter(|it| is_narrow_sum(new, it));
+                let narrow = new
+                    .columns
+                    .iter()
+                    .filter(|it| it.is_narrow_integer() && new.merge_of(it).as_deref() == Some("sum"));
                 let sums = Vec::from_iter(narrow.map(|it| mapping.on_old(&identifier(&it.name))));
                 if !sums.is_empty() {
                     method.scans.push(Scan::Overflows { identity: identity.clone(), sums });
@@ -218,13 +220,6 @@ pub(crate) struct Neighbours {
     pub(crate) alike: BTreeSet<TableName>,
     /// Every local table that has a Distributed table with a sharding key, with the name and the sharding of that.
     pub(crate) sharded: BTreeMap<TableName, (TableName, Sharding)>,
-}
-
-/// A reader adds such a column in 64 bits, and a merge in its own type.
-fn is_narrow_sum(table: &Side, column: &Column) -> bool {
-    let name = Type::parse(&column.data_type).name;
-    table.merge_of(column).as_deref() == Some("sum")
-        && ["Int8", "Int16", "Int32"].contains(&name.trim_start_matches('U'))
 }
 
 /// The sorting key, and the columns of which it has a wide hash. Rows whose hashes collide were never meant to replace each other.

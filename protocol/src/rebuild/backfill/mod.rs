@@ -269,6 +269,12 @@ impl Backfill<'_> {
                 sharding.key.as_deref().unwrap_or("0"),
             ));
         }
+        for (name, split) in feed.splits.iter().filter(|_| !mapping.new.merges_rows()) {
+            let mut both = [&mapping.old, &mapping.new].into_iter().filter_map(|it| it.column(name));
+            if *split == Split::Total("sum".into()) && both.any(Column::is_narrow_integer) {
+                all.push(format!("the sum of a larger batch than your inserts can overflow column {name}; give it 64 bits in the view and in the table"));
+            }
+        }
         let is_key = |name: &&String| {
             mapping
                 .new
@@ -344,8 +350,13 @@ impl Backfill<'_> {
 fn functions(text: &str, stamps: bool, mapping: &Mapping, computed: &[&Column]) -> BTreeSet<String> {
     let mut all = query::functions(text);
     all.retain(|it| !(stamps && columns::is_clock(it)));
-    let of_defaults = columns::unfilled(mapping).flat_map(|it| query::functions(&it.default));
-    all.extend(of_defaults.filter(|it| !columns::is_clock(it)));
+    for Column { default, .. } in columns::unfilled(mapping) {
+        // A default such as `now() - at` would give old rows a false value, and not just the time of the backfill.
+        let reads_the_row = !reads(default, &mapping.new.columns).is_empty();
+        all.extend(
+            query::functions(default).into_iter().filter(|it| reads_the_row || !columns::is_clock(it)),
+        );
+    }
     all.extend(computed.iter().filter(|it| it.is_alias()).flat_map(|it| query::functions(&it.default)));
     all.retain(|it| !STEADY_FUNCTIONS.iter().any(|start| it.to_lowercase().starts_with(start)));
     all

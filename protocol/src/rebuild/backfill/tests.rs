@@ -3,7 +3,7 @@
 use super::*;
 use Risk::{Deduplication, LostHistory, OtherBatches};
 
-/// Each table has the columns `k`, `d`, `n` and `v`.
+/// Each table has the columns `k`, `d`, `n` and `v` of 64 bits, and `s` of 16.
 fn table(engine: &str, key: &str) -> (Table, Structure) {
     let table = Table {
         name: TableName { database: "db".into(), table: "t".into() },
@@ -12,9 +12,9 @@ fn table(engine: &str, key: &str) -> (Table, Structure) {
         create_query: "CREATE TABLE db.t (k UInt64)".into(),
         ..Table::default()
     };
-    let columns = ["k", "d", "n", "v"].map(|name| Column {
+    let columns = ["k", "d", "n", "v", "s"].map(|name| Column {
         name: name.into(),
-        data_type: "UInt64".into(),
+        data_type: if name == "s" { "UInt16" } else { "UInt64" }.into(),
         ..Column::default()
     });
     (table, Structure { columns: columns.into(), sorting_key: key.into(), ..Structure::default() })
@@ -105,5 +105,27 @@ fn a_view_needs_exactly_the_risks_of_its_shape() {
         let endings = Vec::from_iter(found.iter().map(|it| it.message.rsplit(", or ").next().unwrap()));
         let wanted = Vec::from_iter(risks.iter().map(|risk| format!("add {risk} to spec.accept")));
         assert_eq!(endings, wanted, "{source} into {target:?}: {text}");
+    }
+}
+
+// proves: Y-12
+#[test]
+fn a_count_that_could_overflow_in_a_larger_batch_is_refused() {
+    let of = |text| refusals("MergeTree", ("MergeTree", "k"), text);
+    assert!(of("SELECT k, count() AS s FROM db.t GROUP BY k")[0].message.contains("overflow column s"));
+    assert_eq!(of("SELECT k, count() AS n FROM db.t GROUP BY k"), []);
+}
+
+// proves: Y-12
+#[test]
+fn a_default_may_store_the_time_but_not_compare_a_row_with_it() {
+    for (default, is_judged) in [("now()", false), ("now() - d", true)] {
+        let (table, mut structure) = table("MergeTree", "k");
+        structure.columns[2].default = default.into();
+        let new = Side::of(&table, &structure, ErrorCode::TargetInvalid).unwrap();
+        assert_eq!(
+            functions("", false, &Mapping { new, ..Mapping::default() }, &[]).contains("now"),
+            is_judged
+        );
     }
 }
