@@ -255,7 +255,7 @@ pub(super) fn problem(status: &TableRebuildStatus) -> String {
     let message = ready(status).map(|it| it.message.as_str()).unwrap_or_default();
     let Some(error) = &status.error else { return message.to_owned() };
     let remedy = error.remedy.as_ref().map(|remedy| format!("\n{remedy}")).unwrap_or_default();
-    let options = options_for(error);
+    let options = options_for(error, status.outcome);
     // The server's error may have the same name.
     let code = format!(" ({})", error.code);
     let whole = in_lines(status.error_details.as_deref().unwrap_or(message).trim_end_matches(&code));
@@ -275,13 +275,15 @@ pub(super) fn in_lines(message: &str) -> String {
 }
 
 /// The operator's remedies name fields of the spec. This names the options for the fields that can answer the error's rule.
-fn options_for(error: &ErrorStatus) -> &'static str {
+fn options_for(error: &ErrorStatus, outcome: Option<Outcome>) -> &'static str {
     let is = |code: ErrorCode| error.code == code.as_str();
     match error.rule.as_deref().and_then(|rule| rule.parse().ok()) {
         Some(Rule::Y7) if is(ErrorCode::CandidateNotConverged) => {
             "\nThe option for spec.maxPauseSeconds is --max-pause."
         }
         Some(Rule::Y9 | Rule::Y11) => ACCEPT,
+        // A backfill asks for its risks before it copies.
+        Some(Rule::Y12) if outcome == Some(Outcome::Failed) => "",
         Some(Rule::Y12) if is(ErrorCode::TargetInvalid) || is(ErrorCode::CandidateInvalid) => ACCEPT_OR_KEEP,
         Some(Rule::Y13) => ACCEPT_OR_KEEP,
         Some(Rule::Y14) if is(ErrorCode::DependentsPresent) => ACCEPT,
@@ -350,7 +352,8 @@ fn switched(object: &TableRebuild, status: &TableRebuildStatus) -> String {
 
 fn compared(comparison: &RebuildComparison, is_backfill: bool) -> String {
     let RebuildComparison { rows, rows_left_out, columns_left_out, query_log_missing } = comparison;
-    let mut text = format!("{rows} rows were compared before the switch.\n");
+    let of = if is_backfill { " of the sources" } else { "" };
+    let mut text = format!("{rows} rows{of} were compared before the switch.\n");
     if *rows_left_out > 0 {
         let or = if is_backfill { ", or whose source merges rows and has no exact sum" } else { "" };
         text += &format!("Not compared: {rows_left_out} rows that expire soon or arrived last{or}.\n");
