@@ -35,21 +35,23 @@ pub mod rebuild {
     pub use crate::observation::parts::{Ends, Part, Parts};
     pub use crate::observation::rebuild::{Both, Mutation, Server, SnapshotRequest, Table, TableSnapshot};
     pub use crate::rebuild::Risk;
+    pub use crate::rebuild::aggregates::NarrowSum;
     pub use crate::rebuild::backfill::Feed;
     pub use crate::rebuild::backfill::history::{History, Loss, Total};
     pub use crate::rebuild::backfill::losses::Past;
     pub use crate::rebuild::backfill::source::Merged;
-    pub use crate::rebuild::chunk::{Across, Chunk, Ranges, Slice};
+    pub use crate::rebuild::chunk::{Across, ByShard, Chunk, Ranges, Slice};
     pub use crate::rebuild::criteria::{Aggregate, Content, Criteria, LAST_HOUR, hours};
     pub use crate::rebuild::identity::{Scan, Value};
     pub use crate::rebuild::mapping::{Inserted, Mapping, Source};
-    pub use crate::rebuild::method::{Method, Unit};
+    pub use crate::rebuild::method::{Method, Pass, Unit};
     pub use crate::rebuild::rebalance::Sharding;
     pub use crate::rebuild::redesign::difference::{alter_instead, difference};
     pub use crate::rebuild::redesign::{Field, Redesign, Refusal};
     pub use crate::rebuild::side::{Column, Expiry, Family, Side, Structure};
+    pub use crate::rebuild::sources::MOVING;
     pub use crate::rebuild::storage::{Storage, Volume};
-    pub use crate::rebuild::workload::{Occupant, Scheduler, Traffic, Workload};
+    pub use crate::rebuild::workload::{Occupant, Scheduler, Traffic, WORKLOAD_RIGHTS, Workload};
     pub use crate::rebuild::writers::{Profile, Writer};
     pub use crate::record::rebuild::{
         Compared, Ending, REBUILD_PREFIX, Rebuild, Stage, Variant, rebuild_key,

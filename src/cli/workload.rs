@@ -4,7 +4,7 @@ use super::grants::{Reason, Statement};
 use crate::api::ExtendedCluster;
 use publication_protocol::quoting::identifier;
 use publication_protocol::rule::Rule;
-use publication_protocol::unstable::rebuild::Scheduler;
+use publication_protocol::unstable::rebuild::{Scheduler, WORKLOAD_RIGHTS};
 use std::collections::BTreeSet;
 
 const ROOT: &str = "all_queries";
@@ -41,18 +41,13 @@ fn leaf(name: &str, on_cluster: &str, root: &str) -> String {
 }
 
 pub(super) fn rights(operator: &str) -> Statement {
-    let rights = [
-        ("CREATE WORKLOAD", "a rebuild closes the writers' workload for its switch, and opens it again"),
-        ("DROP WORKLOAD", "CREATE OR REPLACE needs it too"),
-        ("SYSTEM FLUSH ASYNC INSERT QUEUE", "queued inserts are stored before the pause"),
-    ];
     Statement {
         sql: format!(
             "GRANT {} ON *.* TO {}",
-            rights.map(|(right, _)| right).join(", "),
+            WORKLOAD_RIGHTS.map(|(right, ..)| right).join(", "),
             identifier(operator)
         ),
-        rights: rights.map(|(right, why)| Reason { right, rule: Rule::Y17.id(), why }).into(),
+        rights: WORKLOAD_RIGHTS.map(|(right, _, why)| Reason { right, rule: Rule::Y17.id(), why }).into(),
         note: None,
     }
 }

@@ -7,6 +7,7 @@
 use super::chunk::is_border;
 use super::expression::{objection, reads};
 use super::method::{Method, Unit};
+use super::sources::{MOVING, moving};
 use crate::observation::parts::{Ends, Part, Parts};
 use crate::observation::rebuild::{Both, Mutation, Table};
 use crate::record::rebuild::{Checkpoint, Group, Proved, Watermark};
@@ -33,17 +34,19 @@ pub(crate) fn void_all(groups: &mut [Group]) {
 
 /// Has these partitions deleted from the candidates of linked groups, and copied again.
 pub(crate) fn void(groups: &mut [Group], method: &Method, partitions: &Partitions) {
-    for id in partitions {
-        let had_rows = groups.iter().any(|group| group.watermark(id).end > 0);
+    for id in partitions.iter().map(|it| it.trim_start_matches(MOVING)) {
+        // The candidate does not show which pass has copied a row.
+        let keys = [id.to_owned(), moving(id)];
+        let had_rows = groups.iter().any(|group| keys.iter().any(|key| group.watermark(key).end > 0));
         if had_rows && method.of_partition(id).old_partition.is_none() {
             return void_all(groups);
         }
         for group in groups.iter_mut() {
-            group.sliced.take_if(|it| it.partition == *id);
+            group.sliced.take_if(|it| keys.contains(&it.partition));
             group.checkpoint = None;
-            group.copied.remove(id);
+            keys.iter().for_each(|key| _ = group.copied.remove(key));
             if had_rows {
-                group.proved.get_or_insert_default().void.insert(id.clone());
+                group.proved.get_or_insert_default().void.insert(id.to_owned());
             }
         }
     }

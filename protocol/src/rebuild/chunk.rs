@@ -14,14 +14,19 @@ const FULL: u64 = 1 << 20;
 /// Block numbers, by partition.
 pub type Ranges = BTreeMap<String, Range<u64>>;
 
+/// A block for each partition, by `_shard_num`. The shard 0 stands for a local table.
+pub type ByShard = BTreeMap<u64, Ends>;
+
 /// Rows of the target.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Chunk {
     pub ranges: Ranges,
     /// Only these rows of the ranges.
     pub slice: Option<Slice>,
-    /// Y-14: a row that has to move is left out if its right shard has the same key and version in one of these parts.
-    pub rivals: Option<Across>,
+    /// Y-14: a row that has to move is left out if its right shard has the same key and version below these blocks.
+    pub rivals: Option<ByShard>,
+    /// Y-14: the `_shard_num` of the server that has these rows, or 0.
+    pub shard: u64,
 }
 
 /// The target's parts on all shards, for a query that runs on one of them.
@@ -29,10 +34,8 @@ pub struct Chunk {
 #[non_exhaustive]
 pub struct Across {
     pub cluster: String,
-    /// The `_shard_num` of the server that runs the query.
-    pub shard: u64,
-    /// The block at which each partition ends, by `_shard_num`.
-    pub ends: BTreeMap<u64, Ends>,
+    /// The block at which each partition ends.
+    pub ends: ByShard,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -128,7 +131,7 @@ impl Chunk {
 
     fn slice(part: &Part, blocks: Range<u64>, offset: u64, rows: u64) -> Self {
         let slice = Slice { part: part.clone(), offsets: offset..part.rows.min(offset.saturating_add(rows)) };
-        Self { ranges: [(part.partition.clone(), blocks)].into(), slice: Some(slice), rivals: None }
+        Self { ranges: [(part.partition.clone(), blocks)].into(), slice: Some(slice), ..Self::default() }
     }
 
     pub(crate) fn parts<'a>(&'a self, source: &'a Parts) -> impl Iterator<Item = &'a Part> {

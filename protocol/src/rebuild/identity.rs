@@ -2,14 +2,14 @@
 //!
 //! The definitions show what could go wrong, and a [`Scan`] of the keys shows whether it does.
 
+use super::aggregates::NarrowSum;
 use super::expression::reads;
 use super::mapping::Mapping;
 use super::method::Method;
 use super::side::{Column, Family, Side};
 use crate::observation::rebuild::Both;
 use crate::sql::data_type::type_holds;
-use crate::sql::parse::TableName;
-use crate::sql::quoting::{identifier, literal};
+use crate::sql::quoting::identifier;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
@@ -28,7 +28,10 @@ pub enum Scan {
     /// Such rows differ, and both have the highest version.
     Tied { identity: Both<Vec<String>>, version: String },
     /// Y-14: the sums of such rows together exceed the type of one of these columns.
-    Overflows { identity: Both<Vec<String>>, sums: Vec<String> },
+    Overflows { identity: Both<Vec<String>>, sums: Vec<NarrowSum> },
+    /// Y-14: the rows of a key on its right shard do not go on where those of one other shard have ended. A row that cancels a state
+    /// of that shard must repeat these values.
+    Unchained { identity: Both<Vec<String>>, sign: String, values: Vec<Column> },
     /// A row that the target shows would be a tombstone.
     Hidden { tombstone: String },
     /// Rows with one old key differ in an element of the new keys, so that one no longer replaces the other.
@@ -43,30 +46,28 @@ pub enum Scan {
 }
 
 impl Scan {
-    /// Why the rebuild fails if the scan finds rows.
-    pub(crate) fn finding(&self, method: &Method, server: &str) -> Finding {
+    /// Why the rebuild fails if the scan finds rows. `listing` is a query for their keys.
+    pub(crate) fn finding(&self, method: &Method, server: &str, listing: Option<String>) -> Finding {
         let mapping = &method.mapping;
         let accept = "add Deduplication to spec.accept";
         let why = match self {
             Self::Unordered { .. } => format!(
                 "a view gives different rows with the same key and version, and the order of their inserts is unknown; use a version that tells them apart, or {accept}"
             ),
-            Self::Joined { .. } if method.variant.crosses_shards() && mapping.new.sign().is_some() => format!(
-                "several shards have rows with the same key, and their order is unknown; stop updating old keys until the switch, DELETE these and insert their last state again{}",
-                split_keys(method, None)
+            Self::Unchained { values, .. } => format!(
+                "a key's rows on its right shard do not continue those on another, so their order is unknown; DELETE it on all shards and insert its last state again{}",
+                if values.is_empty() { String::new() } else { format!(", or {accept} if cancelling rows have other values than their states") }
             ),
             Self::Joined { .. } if method.variant.crosses_shards() && mapping.new.family != Family::Replacing => format!(
                 "rows with the same key differ in {}, and on one shard a merge keeps only one value; add that to the sorting key first, or {accept}",
                 mapping.new.arbitrary_columns().unwrap_or_default().join(" or ")
             ),
             Self::Joined { .. } if method.variant.crosses_shards() => format!(
-                "several shards have rows with the same key; to keep the highest version, and of equal ones the row that is on its right shard, {accept}{}",
-                split_keys(method, None)
+                "several shards have rows with the same key; to keep the highest version, and of equal ones the row that is on its right shard, {accept}"
             ),
-            Self::Tied { .. } if method.variant.crosses_shards() => format!(
-                "shards have different rows with the same key and version, and nothing says which is newer; DELETE the older one{}",
-                split_keys(method, mapping.new.version().or(mapping.new.sign()))
-            ),
+            Self::Tied { .. } if method.variant.crosses_shards() => {
+                "shards have different rows with the same key and version, and nothing says which is newer; DELETE the older one".to_owned()
+            }
             Self::Joined { .. } if mapping.new.sign().is_some() => {
                 "rows with different old keys would cancel each other, also with Deduplication; keep every column of the old keys".to_owned()
             }
@@ -77,7 +78,7 @@ impl Scan {
             Self::Tied { .. } => "different rows have the same key and version; add a version column that tells them apart".to_owned(),
             Self::Overflows { sums, .. } => format!(
                 "a key's sum over all shards does not fit the type of {}; widen that to 64 bits first",
-                columns_in(mapping, sums)
+                Vec::from_iter(sums.iter().map(|it| it.column.as_str())).join(", ")
             ),
             Self::Hidden { .. } => format!("the new is_deleted column would hide rows that the target shows; if that is meant, {accept}"),
             Self::Split { element, .. } => format!(
@@ -90,21 +91,9 @@ impl Scan {
             ),
             Self::Reordered { .. } => format!("the new version column would keep another row of a key than the target does; if that is meant, {accept}"),
         };
-        Rule::Y11.blocks(ErrorCode::RowCountMismatch, format!("candidate: on {server}, {why}"))
+        let listing = listing.map(|query| format!(". This lists the keys: {query}")).unwrap_or_default();
+        Rule::Y11.blocks(ErrorCode::RowCountMismatch, format!("candidate: on {server}, {why}{listing}"))
     }
-}
-
-/// Y-14: the end of a message, with the query for the keys that have rows on several shards.
-fn split_keys(method: &Method, version: Option<&String>) -> String {
-    let TableName { database, table } = &method.mapping.old.name;
-    let key = method.criteria.identity.old.iter().cloned().chain(version.map(|it| method.mapping.on_old(it)));
-    format!(
-        ". This lists the keys: SELECT ({}) AS split_key, groupUniqArray(_shard_num) AS on_shards FROM cluster({}, {}, {}) GROUP BY split_key HAVING length(on_shards) > 1",
-        Vec::from_iter(key).join(", "),
-        literal(method.variant.rebalance().map_or("", |it| &it.cluster)),
-        literal(database),
-        literal(table),
-    )
 }
 
 fn columns_in<'a>(mapping: &Mapping, expressions: impl IntoIterator<Item = &'a String>) -> String {

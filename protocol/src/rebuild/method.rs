@@ -9,10 +9,10 @@ use super::inserts::unfilled;
 use super::mapping::Mapping;
 use super::rebalance::Sharding;
 use super::side::{Column, Expiry, Family, Side, Structure};
-use super::sources::prefix_of;
+use super::sources::{MOVING, prefix_of};
 use super::writers::Profile;
 use crate::admission::preflight::versions::line;
-use crate::observation::rebuild::{Both, Server, Table};
+use crate::observation::rebuild::{Both, Table};
 use crate::record::rebuild::Variant;
 use crate::sql::quoting::identifier;
 use crate::types::code::ErrorCode;
@@ -43,6 +43,24 @@ impl Unit {
     }
 }
 
+/// Y-14: which rows of each part are copied. A rebalance of a CollapsingMergeTree needs two passes to keep their order.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Pass {
+    #[default]
+    All,
+    /// The rows that belong on another shard.
+    Moving,
+    /// The others, once that method has copied the moving rows of their keys.
+    Staying { after: Box<Method> },
+}
+
+impl Pass {
+    pub(crate) fn earlier(&self) -> Option<&Method> {
+        if let Self::Staying { after } = self { Some(after) } else { None }
+    }
+}
+
 /// What a TableRebuild says about the rows.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Terms<'a> {
@@ -56,6 +74,7 @@ pub(crate) struct Terms<'a> {
 pub struct Method {
     pub mapping: Mapping,
     pub unit: Unit,
+    pub pass: Pass,
     /// None of them may find a row.
     pub(crate) scans: Vec<Scan>,
     /// The id of the target's partition that a row of the candidate came from, as SQL. Without it, only the whole table can be
@@ -85,6 +104,9 @@ impl Method {
         self.skips_deleted_rows = servers.iter().any(|it| line(&it.version) < Some((25, 8)));
         if let Variant::Backfill(backfill) = &mut self.variant {
             backfill.views.iter_mut().for_each(|view| view.adapt_to(servers, newer_settings));
+        }
+        if let Pass::Staying { after } = &mut self.pass {
+            after.adapt_to(servers, newer_settings);
         }
     }
 
@@ -119,13 +141,19 @@ impl Method {
         self.each().filter_map(|method| Some((method, method.feed.as_ref()?)))
     }
 
-    /// This one, and those of the views.
+    /// That of an earlier pass, this one, and those of the views, in the order in which they copy.
     pub(crate) fn each(&self) -> impl Iterator<Item = &Self> {
-        [self].into_iter().chain(self.variant.backfill().into_iter().flat_map(|it| &it.views))
+        let views = self.variant.backfill().into_iter().flat_map(|it| &it.views);
+        self.pass.earlier().into_iter().chain([self]).chain(views)
+    }
+
+    /// How the keys of its partitions begin.
+    pub fn prefix(&self) -> &str {
+        if self.pass == Pass::Moving { MOVING } else { self.feed.as_ref().map_or("", |it| &it.prefix) }
     }
 
     pub(crate) fn copies(&self, partition: &str) -> bool {
-        prefix_of(partition) == self.feed.as_ref().map_or("", |it| &it.prefix)
+        prefix_of(partition) == self.prefix()
     }
 
     pub(crate) fn of_partition(&self, id: &str) -> &Self {
@@ -155,9 +183,9 @@ impl Method {
         self.criteria_in_use().any(|it| it.needs_the_log)
     }
 
-    /// The number under which a query of the comparison reads this server's rows. It is 0 unless the query crosses shards.
-    pub(crate) fn shard_of(&self, server: &Server) -> u64 {
-        self.variant.rebalance().map_or(0, |it| it.shard_of(&server.uuid))
+    /// The number under which a query reads this server's rows. It is 0 unless the query crosses shards.
+    pub fn shard_of(&self, server: &ServerUuid) -> u64 {
+        self.variant.rebalance().map_or(0, |it| it.shard_of(server))
     }
 
     /// Whether no merge changes the row count of either table.
@@ -186,7 +214,7 @@ impl Method {
     }
 
     /// Whether it feeds a view from a source that no sum can be compared with, because merges change them all.
-    pub(crate) fn has_uncompared_source(&self) -> bool {
+    pub fn has_uncompared_source(&self) -> bool {
         self.feed.as_ref().is_some_and(|it| matches!(it.merged, Merged::Mirrored | Merged::Otherwise))
     }
 

@@ -1,7 +1,7 @@
 //! Y: the decisions of a rebuild that need no port: how the rows are copied and compared, who writes, and what is left.
 #![allow(missing_docs)]
 
-mod aggregates;
+pub(crate) mod aggregates;
 pub(crate) mod backfill;
 pub(crate) mod changes;
 pub(crate) mod chunk;

@@ -1,9 +1,10 @@
 //! Y-14: a rebalance sends each row to the shard that a Distributed table selects.
 
+use super::aggregates::NarrowSum;
 use super::criteria::Criteria;
-use super::expression::{objection, reads};
+use super::expression::{bare, objection, reads};
 use super::identity::Scan;
-use super::method::{Method, Unit};
+use super::method::{Method, Pass, Unit};
 use super::side::{Family, Side, Structure};
 use super::storage::Storage;
 use crate::admission::activity::{ActivityAnswer, Inlets};
@@ -75,7 +76,7 @@ impl Sharding {
     }
 
     /// A row belongs to this server if its key leaves one of these remainders.
-    pub fn remainders(&self, server: &ServerUuid) -> Range<u64> {
+    fn remainders(&self, server: &ServerUuid) -> Range<u64> {
         let before = |shard: usize| self.weights.iter().take(shard).sum();
         self.shards.get(server).map_or(0..0, |shard| before(*shard)..before(shard + 1))
     }
@@ -162,11 +163,7 @@ impl Sharding {
             (Family::Plain, _) => {}
             (Family::Summing | Family::Aggregating, _) => {
                 method.criteria = Criteria::of(mapping, true, true);
-                let narrow = new
-                    .columns
-                    .iter()
-                    .filter(|it| it.is_narrow_integer() && new.merge_of(it).as_deref() == Some("sum"));
-                let sums = Vec::from_iter(narrow.map(|it| mapping.on_old(&identifier(&it.name))));
+                let sums = NarrowSum::all(new, |it| mapping.on_old(&identifier(&it.name)));
                 if !sums.is_empty() {
                     method.scans.push(Scan::Overflows { identity: identity.clone(), sums });
                 }
@@ -180,15 +177,24 @@ impl Sharding {
                 method.criteria.regroups = true;
                 method.scans.push(Scan::Tied { identity, version });
             }
-            (Family::Replacing | Family::Collapsing, _) => {
-                let unless = if new.sign().is_some() { "" } else { ", unless you accept Deduplication" };
-                method.warnings.push(format!(
-                    "the rebalance fails if an update has gone to another shard than its row{unless}"
-                ));
+            (Family::Replacing, false) => {
+                let warning = "the rebalance fails if an update has gone to another shard than its row, unless you accept Deduplication";
+                method.warnings.push(warning.to_owned());
                 method.scans.push(Scan::Joined { identity });
+            }
+            (Family::Collapsing, _) => {
+                let (mut values, sign) =
+                    (mapping.old.columns.clone(), mapping.old.sign().and_then(|it| bare(it)));
+                values.retain(|it| !deduplicates && it.is_ordinary() && Some(&it.name) != sign.as_ref());
+                method.criteria.regroups = true;
+                method.scans.push(Scan::Unchained { identity, sign: version, values });
             }
         }
         method.variant = Variant::Rebalance(self);
+        if method.mapping.old.family == Family::Collapsing {
+            method.pass = Pass::Staying { after: Box::new(Method { pass: Pass::Moving, ..method.clone() }) };
+            method.scans.clear();
+        }
     }
 
     /// The Distributed tables that send the target's rows elsewhere, and the other tables that are sharded alike.

@@ -48,11 +48,6 @@ impl Column {
                 .is_some_and(|it| STABLE_STATES.contains(&it.trim_end_matches("If")))
     }
 
-    /// A reader adds such a column in 64 bits, so its total can exceed what one row stores.
-    pub(super) fn is_narrow_integer(&self) -> bool {
-        ["Int8", "Int16", "Int32"].contains(&Type::parse(&self.data_type).name.trim_start_matches('U'))
-    }
-
     /// Whether an INSERT without a column list fills it.
     pub(super) fn is_ordinary(&self) -> bool {
         self.is_stored() && self.kind != "MATERIALIZED"

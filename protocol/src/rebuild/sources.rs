@@ -1,7 +1,7 @@
 //! Y-2, Y-12: the tables whose rows a rebuild copies. That is the target, and in a backfill the source of each view.
 //!
 //! The record keeps the progress of all of them in one map. Its key is a partition's id, and for a view's source that id after the
-//! number of the view, as in `0/202601`.
+//! number of the view, as in `0/202601`. A rebalance that copies in two passes (Y-14) has `m/202601` for the first one.
 
 use super::backfill::query;
 use crate::observation::parts::{Ends, Part, Parts};
@@ -10,6 +10,9 @@ use crate::record::rebuild::{Backfilling, Route, Variant};
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::identity::Names;
 use std::collections::BTreeSet;
+
+/// How the keys of [`Pass::Moving`](super::method::Pass::Moving) begin.
+pub const MOVING: &str = "m/";
 
 /// One table that the copy reads on one server.
 #[derive(Debug)]
@@ -31,7 +34,14 @@ impl<'a> Source<'a> {
         let of_view = |(at, route): (usize, &Route)| {
             Some(Self { table: server.named(&route.source)?, prefix: prefix(at), only: None })
         };
-        [own].into_iter().chain(variant.routes().iter().enumerate().filter_map(of_view)).collect()
+        let collapses = target.engine.trim_start_matches("Replicated") == "CollapsingMergeTree";
+        let moving =
+            (collapses && variant.crosses_shards()).then(|| Self { prefix: MOVING.to_owned(), ..own });
+        [own]
+            .into_iter()
+            .chain(moving)
+            .chain(variant.routes().iter().enumerate().filter_map(of_view))
+            .collect()
     }
 
     /// Gives these block numbers of the table under the keys of their partitions.
@@ -60,6 +70,10 @@ impl<'a> Source<'a> {
 
 pub(crate) fn prefix(view: usize) -> String {
     format!("{view}/")
+}
+
+pub(crate) fn moving(id: &str) -> String {
+    format!("{MOVING}{id}")
 }
 
 /// It is empty for a partition of the target itself.

@@ -22,11 +22,19 @@ const PER_SECOND: &str = "max_queries_per_second";
 const BURST: &str = "max_burst_queries";
 /// This admits one query in eleven days. A rate of 0 would mean no limit.
 const CLOSED: &str = "0.000001";
-/// Each right of the operator's user, with the groups that include it.
-const RIGHTS: [(&str, &[&str]); 3] = [
-    ("CREATE WORKLOAD", &["CREATE"]),
-    ("DROP WORKLOAD", &["DROP"]),
-    ("SYSTEM FLUSH ASYNC INSERT QUEUE", &["SYSTEM FLUSH", "SYSTEM"]),
+/// Each right of the operator's user, with the groups that include it and its purpose.
+pub const WORKLOAD_RIGHTS: [(&str, &[&str], &str); 3] = [
+    (
+        "CREATE WORKLOAD",
+        &["CREATE"],
+        "a rebuild closes the writers' workload for its switch, and opens it again",
+    ),
+    ("DROP WORKLOAD", &["DROP"], "CREATE OR REPLACE needs it too"),
+    (
+        "SYSTEM FLUSH ASYNC INSERT QUEUE",
+        &["SYSTEM FLUSH", "SYSTEM"],
+        "queued inserts are stored before the pause",
+    ),
 ];
 pub(crate) const SET_UP: &str = "The platform team runs the statements that `grants` prints on every replica, or `init --apply --rebuilds --hold-writers`.";
 
@@ -178,8 +186,10 @@ impl Scheduler {
     /// Why the operator could not hold writers in this workload.
     pub fn objection(&self, name: &str) -> Option<Finding> {
         let anything = TableName { database: String::new(), table: String::new() };
-        let lacking = RIGHTS.iter().filter(|(right, groups)| !holds(&self.grants, right, groups, &anything));
-        let lacking = Vec::from_iter(lacking.map(|(right, _)| *right)).join(", ");
+        let lacking = WORKLOAD_RIGHTS
+            .iter()
+            .filter(|(right, groups, _)| !holds(&self.grants, right, groups, &anything));
+        let lacking = Vec::from_iter(lacking.map(|(right, ..)| *right)).join(", ");
         let missing = if self.workload(name).is_none() {
             Some("does not exist".to_owned())
         } else if !self.has_query_resource {

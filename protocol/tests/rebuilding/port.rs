@@ -22,8 +22,8 @@ use publication_protocol::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::rebuild::{
     Background, Both, Change, Column, Comparison, Description, Effort, Logged, Method, Mutation, Occupant,
-    Order, Part, Parts, Past, Question, Reading, RebuildPort, Scheduler, Server, SnapshotRequest, Statement,
-    Structure, Table, TableSnapshot, Tally, Traffic, View, Writer, Writes,
+    Order, Part, Parts, Past, Question, Reading, RebuildPort, Scan, Scheduler, Server, SnapshotRequest,
+    Statement, Structure, Table, TableSnapshot, Tally, Traffic, View, Writer, Writes,
 };
 use publication_protocol::unstable::server_error::{ALL_CONNECTION_TRIES_FAILED, QueryError};
 use std::collections::{BTreeMap, BTreeSet};
@@ -312,7 +312,15 @@ impl RebuildPort for Ports {
         Ok(Vec::new())
     }
 
-    async fn is_filtered(&self, _: &ServerUuid, table: &TableName) -> Result<bool, Finding> {
+    async fn filtered(&self, tables: &[TableName]) -> Result<Option<TableName>, Finding> {
+        panic!("no view joins {tables:?}")
+    }
+
+    fn listing(&self, _: &Method, scan: &Scan) -> Option<String> {
+        panic!("two plain tables need no {scan:?}")
+    }
+
+    async fn parts(&self, _: &ServerUuid, table: &TableName, _: &[&str]) -> Result<Vec<Part>, Finding> {
         panic!("the comparison covers every row of {table:?}")
     }
 

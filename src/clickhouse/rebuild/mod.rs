@@ -32,8 +32,8 @@ use publication_protocol::ports::{Catalog, ControlTable, Ddl, Environment, ReadF
 use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::rebuild::{
     Background, Both, Change, Column, Comparison, Description, Effort, Ends, Logged, Method, Mutation,
-    NewTable, Order, Past, QUERY_PREFIX, Question, Reading, RebuildPort, Scheduler, Statement, Table, Tally,
-    Traffic, View, Writer, Writes,
+    NewTable, Order, Part, Past, QUERY_PREFIX, Question, Reading, RebuildPort, Scan, Scheduler, Statement,
+    Table, Tally, Traffic, View, Writer, Writes,
 };
 use publication_protocol::unstable::server_error::*;
 use serde::de::DeserializeOwned;
@@ -131,32 +131,34 @@ impl Servers<'_> {
         let mut stack = Stack::read(&self.connection, endpoint, &reads).await?;
         let mut found = description::of(&mut stack, &both, others, endpoint)?;
         let policies: Vec<(String, String)> = stack.rows()?;
-        for name in all.iter().filter(|it| **it != both.new) {
-            found.filtered.extend(self.hides_rows(endpoint, &policies, name).await?.then(|| name.clone()));
-        }
+        found.filtered = self.filtered_at(endpoint, &policies, &[&[both.old], others].concat()).await?;
         Ok(found)
     }
 
-    /// `policies` has the database and the table of each row policy.
-    async fn hides_rows(
+    /// The tables of which the `rebuildUser` does not see all rows. `policies` has the database and the table of each row policy.
+    async fn filtered_at(
         &self,
         endpoint: &Endpoint,
         policies: &[(String, String)],
-        name: &TableName,
-    ) -> Result<bool, ReadFailure> {
-        let mut hides_rows = policies.iter().any(|(database, table)| {
-            *database == name.database && (table.is_empty() || *table == name.table)
-        });
-        let (query, unmasked) = (sql::hidden_rows(name), [("apply_deleted_mask", "0")]);
-        // An insert or a merge between the two counts looks the same, but not several times in a row.
-        for _ in 0..5 {
-            hides_rows = hides_rows
-                && !self
-                    .read_rows::<TallyRow>(endpoint, &query, Effort::default(), &unmasked)
-                    .await?
-                    .is_empty();
+        tables: &[TableName],
+    ) -> Result<BTreeSet<TableName>, ReadFailure> {
+        let mut found = BTreeSet::new();
+        for name in tables {
+            let mut hides_rows = policies.iter().any(|(database, table)| {
+                *database == name.database && (table.is_empty() || *table == name.table)
+            });
+            let (query, unmasked) = (sql::hidden_rows(name), [("apply_deleted_mask", "0")]);
+            // An insert or a merge between the two counts looks the same, but not several times in a row.
+            for _ in 0..5 {
+                hides_rows = hides_rows
+                    && !self
+                        .read_rows::<TallyRow>(endpoint, &query, Effort::default(), &unmasked)
+                        .await?
+                        .is_empty();
+            }
+            found.extend(hides_rows.then(|| name.clone()));
         }
-        Ok(hides_rows)
+        Ok(found)
     }
 
     /// None if the server has no query log.
@@ -332,10 +334,27 @@ impl RebuildPort for Servers<'_> {
         Ok(each.into_iter().flatten().flatten().map(logged).collect())
     }
 
-    async fn is_filtered(&self, server: &ServerUuid, table: &TableName) -> Result<bool, Finding> {
-        let endpoint = self.endpoint(server).await?;
-        let (_, policies) = self.rows(endpoint, sql::policies(std::slice::from_ref(table))).await?;
-        self.hides_rows(endpoint, &policies, table).await.map_err(|it| read_failure(endpoint.label(), it))
+    async fn filtered(&self, tables: &[TableName]) -> Result<Option<TableName>, Finding> {
+        let reads = self.connection.endpoints().iter().map(|endpoint| async move {
+            let (_, policies) = self.rows(endpoint, sql::policies(tables)).await?;
+            self.filtered_at(endpoint, &policies, tables)
+                .await
+                .map_err(|it| read_failure(endpoint.label(), it))
+        });
+        Ok(try_join_all(Vec::from_iter(reads)).await?.into_iter().flatten().next())
+    }
+
+    async fn parts(
+        &self,
+        server: &ServerUuid,
+        table: &TableName,
+        names: &[&str],
+    ) -> Result<Vec<Part>, Finding> {
+        Ok(self.rows(self.endpoint(server).await?, sql::parts(table, names)).await?.1)
+    }
+
+    fn listing(&self, method: &Method, scan: &Scan) -> Option<String> {
+        sql::listing(method, scan)
     }
 
     async fn logged_creation(&self, server: &ServerUuid, table: &TableName) -> Result<u64, Finding> {
@@ -443,7 +462,8 @@ impl RebuildPort for Servers<'_> {
             Question::InZone { zone, .. } => vec![("session_timezone", zone.as_str()), ("max_threads", "1")],
             _ => Vec::new(),
         };
-        if method.skips_deleted_rows && !matches!(question, Question::Trial(_) | Question::Call(_)) {
+        let reads_deleted_rows = method.skips_deleted_rows || method.has_uncompared_source();
+        if reads_deleted_rows && !matches!(question, Question::Trial(_) | Question::Call(_)) {
             more.push(pinned::WITH_SETTINGS);
         }
         let query = rows::ask(method, server, &question);

@@ -4,10 +4,10 @@ use super::view::View;
 use crate::admission::activity::RunningQuery;
 use crate::authority::local::LocalOutcome;
 use crate::driver::ports::{Catalog, ControlTable, Environment};
-use crate::observation::parts::Ends;
+use crate::observation::parts::{Ends, Part};
 use crate::observation::rebuild::{Both, Mutation, SnapshotRequest, Table, TableSnapshot};
 use crate::rebuild::backfill::losses::Past;
-use crate::rebuild::chunk::{Across, Chunk, Ranges};
+use crate::rebuild::chunk::{Across, ByShard, Chunk, Ranges};
 use crate::rebuild::identity::Scan;
 use crate::rebuild::method::Method;
 use crate::rebuild::side::{Column, Structure};
@@ -48,8 +48,12 @@ pub trait RebuildPort: Environment + Sync {
     /// Y-8: the logged statements since this time that kill a mutation, or that mention the target and move parts, remove or hide
     /// rows, or end its numbering.
     fn hidden_changes(&self, names: &Names, since_ms: u64) -> impl Reply<Vec<Logged>>;
-    /// Y-12: whether a row policy now hides rows of this table from the `rebuildUser`.
-    fn is_filtered(&self, server: &ServerUuid, table: &TableName) -> impl Reply<bool>;
+    /// Y-12: one of these tables of which a row policy now hides rows from the `rebuildUser`, on any server.
+    fn filtered(&self, tables: &[TableName]) -> impl Reply<Option<TableName>>;
+    /// Y-12: the parts with these names, also those that a merge has replaced lately.
+    fn parts(&self, server: &ServerUuid, table: &TableName, names: &[&str]) -> impl Reply<Vec<Part>>;
+    /// Y-14: the query that people run for the keys that a scan across shards finds.
+    fn listing(&self, method: &Method, scan: &Scan) -> Option<String>;
     /// Y-13: when the query log shows the creation of a table, or 0.
     fn logged_creation(&self, server: &ServerUuid, table: &TableName) -> impl Reply<u64>;
     /// Y-3: the mutations of a table that have finished on this server.
@@ -161,13 +165,19 @@ pub enum Question {
     /// Y-5: the checksum of these blocks of the candidate. A row on the wrong shard adds nothing to its hash.
     Landed(Ranges),
     /// Y-15: `Source` for a view. Further rows have the ledger's sums of the chunk, with their hour in place of a partition.
+    /// For a source that is not compared, they have the name of a part there, and count the stored rows that the query sees of it.
     Fed { chunk: Chunk, started_seconds: u64 },
     /// Y-15: the same for `Landed`.
     Results { ranges: Ranges, started_seconds: u64 },
     /// Y-3: a row if the candidate has any of these.
     Undeleted(Deletion),
     /// Y-11: a row if the scan finds a fault, in these ranges of the target or between them and its other rows below `ends`.
-    Scan { scan: Scan, ranges: Ranges, ends: Ends, keys: Keys },
+    Scan { scan: Scan, ranges: Ranges, ends: ByShard, keys: Keys },
+    /// Y-12: a row if a merge would wrap a sum of the candidate, for a key that is in these blocks.
+    Wrapping(Ranges),
+    /// Y-14: a row for each partition in which a key of this shard has rows on another one, from these blocks on. In place of a hash,
+    /// it has the first block of this shard's parts with such a key.
+    Waiting { moved: ByShard },
     /// Y-1: fails unless the expression has a value for each of these rows.
     Values { expression: String, chunk: Chunk },
     /// Y-1: fails unless this is a deterministic expression over a row of the target.
@@ -202,7 +212,7 @@ pub struct Merging {
     /// It is `None` for the whole table.
     pub partitions: Option<BTreeSet<String>>,
     /// The watermarks of each shard that the query reads. The keys of later rows are left out.
-    pub copied: BTreeMap<u64, Ends>,
+    pub copied: ByShard,
     /// The query groups the rows of these keys. Without them it reads all rows with FINAL.
     pub keys: Option<Keys>,
     /// The rows that have expired by this time are left out.

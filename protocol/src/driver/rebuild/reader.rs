@@ -1,6 +1,6 @@
 //! Y-1, Y-12: the queries that the `rebuildUser` runs on one server.
 
-use super::failure::{Failure, hidden_rows, refused};
+use super::failure::{Failure, refused};
 use super::port::{Comparison, Effort, Question, Reading, RebuildPort, Reply, Tally};
 use crate::observation::rebuild::Server;
 use crate::rebuild::backfill;
@@ -104,15 +104,6 @@ impl<P: RebuildPort> Reader<'_, P> {
         Ok(Some(backfill::refused(&feed.view, why).remedied(
         "Name the time zone in the view's query and start again, or give the rebuildUser the session_timezone that all writers have.",
     )))
-    }
-
-    /// Y-12: fails if a row policy hides rows of a source that the comparison leaves out.
-    pub(super) async fn check_row_policy(&self) -> Result<(), Finding> {
-        let source = &self.method.mapping.old.name;
-        if self.method.has_uncompared_source() && self.port.is_filtered(&self.server.uuid, source).await? {
-            return Err(hidden_rows(source));
-        }
-        Ok(())
     }
 
     /// Says why these rows do not fit the candidate. The server's message may quote a value, so the column is found by trying each.

@@ -6,7 +6,6 @@ use super::select::{ALIASES_DEEP, Select};
 use crate::rebuild::aggregates::{adds_up, is_aggregate, is_state, named_by, plain};
 use crate::rebuild::expression::{bare, reads};
 use crate::rebuild::side::{Column, Family, Side};
-use crate::sql::data_type::Type;
 use crate::sql::parse::{Token, render, split_list};
 use std::collections::BTreeSet;
 
@@ -71,14 +70,9 @@ impl<'a> Grouping<'a> {
         };
         let call = Call::of(expression);
         let is_cut = output.data_type.contains("Float") && !column.data_type.contains("Float");
-        // `sumWithOverflow` wraps by itself, where no guard can see it.
-        let wraps = output.is_narrow_integer()
-            && render(expression).contains("WithOverflow")
-            && !(merge.is_some()
-                && Type::parse(&column.data_type).name == Type::parse(&output.data_type).name);
         let function = match &call {
             _ if is_state(output) => "state",
-            _ if !is_cut && !wraps && self.is_additive(expression, ALIASES_DEEP) => "sum",
+            _ if !is_cut && self.is_additive(expression, ALIASES_DEEP) => "sum",
             // For a block without a matching row, minIf gives 0.
             Some(it)
                 if it.function == "min"

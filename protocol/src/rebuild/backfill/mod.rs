@@ -12,6 +12,7 @@ pub(crate) mod source;
 mod tests;
 
 use super::Risk;
+use super::aggregates::NarrowSum;
 use super::changes::Partitions;
 use super::criteria::Criteria;
 use super::expression::{bare, reads};
@@ -56,6 +57,8 @@ pub struct Feed {
     pub query: Query,
     /// These conditions fail the copy if a total of the query does not fit its column.
     pub guards: Vec<String>,
+    /// After each chunk, these sums of the candidate must still fit their columns.
+    pub narrow_sums: Vec<NarrowSum>,
     /// The source's columns that the query reads, and `*` leaves out.
     pub computed: Vec<String>,
     /// The stored columns of the source on which its result can depend.
@@ -73,16 +76,20 @@ pub struct Feed {
     pub is_recomputed: String,
     /// Of the query, and of the defaults that it leaves to the candidate. Only a server knows whether they are deterministic.
     pub(crate) functions: BTreeSet<String>,
+    /// The tables that the backfill's views read besides their sources.
+    pub(crate) lookups: Vec<TableName>,
     /// The time zone of the `rebuildUser` and those of the source's writers.
     pub(crate) zones: BTreeSet<String>,
 }
 
 impl Feed {
-    /// Why the backfill fails if one of the guards does.
+    /// Why the backfill fails if one of the guards does, or a narrow sum.
     pub(crate) fn overflow(&self) -> Finding {
-        let columns = Vec::from_iter(self.splits.keys().map(String::as_str)).join(", ");
+        let columns =
+            BTreeSet::from_iter(self.splits.keys().chain(self.narrow_sums.iter().map(|it| &it.column)));
         let why = format!(
-            "a total of one chunk overflows its type; use 64 bits in the view and in the new table (--definition) for the totals among: {columns}"
+            "a total overflows its type; use 64 bits in the view and in the new table (--definition) for the totals among: {}",
+            Vec::from_iter(columns.into_iter().cloned()).join(", ")
         );
         refused(&self.view, why)
     }
@@ -131,6 +138,8 @@ pub(crate) struct Backfill<'a> {
     /// The server's aggregate functions, in lower case.
     pub(crate) aggregates: &'a BTreeSet<String>,
     pub(crate) accepted: &'a BTreeSet<Risk>,
+    /// As in [`Feed`].
+    pub(crate) lookups: &'a [TableName],
     pub(crate) refusals: Vec<Finding>,
 }
 
@@ -144,6 +153,7 @@ impl Backfill<'_> {
                 Err(why) => self.refusals.push(why),
             }
         }
+        overflow::limit_sums(&method.mapping.new, &mut methods);
         // No scan compares the rows of a mirror with those of other views.
         for (_, feed) in methods.iter().filter(|it| it.mirrors() && views.len() > 1).flat_map(Method::feeds) {
             let why = "another view may give rows with the same key and version, and the order of their inserts is unknown; give it a table of its own";
@@ -248,6 +258,8 @@ impl Backfill<'_> {
             prefix,
             query: Query::around(&overflow::guarded_query(view.text, grouping), &source.name),
             guards: overflow::column_guards(&mapping, grouping),
+            narrow_sums: Vec::new(),
+            lookups: self.lookups.to_vec(),
             computed: computed.iter().map(|it| identifier(&it.name)).collect(),
             inputs: columns::inputs(view.text, source),
             expiry: source.expiry.clone(),

@@ -1,11 +1,13 @@
 //! Y-12: a chunk is a larger batch than an insert, so its totals can exceed a type that has always been wide enough. ClickHouse would
-//! wrap them without an error, so the copy tests each one.
+//! wrap them without an error, so the copy tests each one, and also the sums that merges will make of several chunks.
 
 use super::grouping::Grouping;
 use super::query::{called, outer};
 use super::select::ALIASES_DEEP;
-use crate::rebuild::aggregates::{is_state, plain};
+use crate::rebuild::aggregates::{NARROW_INTEGERS, NarrowSum, is_state, plain};
 use crate::rebuild::mapping::{Inserted, Mapping};
+use crate::rebuild::method::Method;
+use crate::rebuild::side::{Column, Side};
 use crate::sql::data_type::Type;
 use crate::sql::lexer::spanned;
 use crate::sql::parse::{Token, parenthesised, split_list};
@@ -13,14 +15,14 @@ use crate::sql::quoting::{identifier, literal};
 use crate::types::server_error::OVERFLOW;
 use std::collections::BTreeMap;
 
-const NARROW: [&str; 6] = ["UInt8", "UInt16", "UInt32", "Int8", "Int16", "Int32"];
 /// Each gives the value of one row, however many there are.
 const PICKING: [&str; 6] = ["min", "max", "any", "anylast", "argmin", "argmax"];
 
-/// The query, with a guard in each conversion of a total such as `toUInt16(count())`.
+/// The query, with a guard in each conversion of a total such as `toUInt16(count())`, and with `sum` for `sumWithOverflow`.
 pub(super) fn guarded_query(text: &str, grouping: &Grouping<'_>) -> String {
     let (tokens, spans): (Vec<_>, Vec<_>) = spanned(text).into_iter().unzip();
-    let mut additions = BTreeMap::new();
+    // Each replaces the text from its start to its end.
+    let mut edits = BTreeMap::new();
     // Up to this token, the parameter of a lambda can stand for a total.
     let mut lambda_end = 0;
     for at in 0..tokens.len() {
@@ -29,46 +31,79 @@ pub(super) fn guarded_query(text: &str, grouping: &Grouping<'_>) -> String {
         {
             lambda_end = lambda_end.max(at + split_list(arguments)[0].len());
         }
+        if let Some(function) = widened(&tokens[at..]) {
+            edits.insert((spans[at].start, spans[at].end), function);
+        }
         let Some((value, data_type)) = conversion(&tokens[at..]) else { continue };
         if let Some(guard) =
             guard("__total", data_type).filter(|_| at < lambda_end || can_grow(value, grouping))
         {
-            additions.insert(spans[at + 2].start, format!("arrayFirst(__total -> {guard}, ["));
-            additions.insert(spans[at + 2 + value.len()].start, "])".to_owned());
+            let (start, end) = (spans[at + 2].start, spans[at + 2 + value.len()].start);
+            edits.insert((start, start), format!("arrayFirst(__total -> {guard}, ["));
+            edits.insert((end, end), "])".to_owned());
         }
     }
     let mut text = text.to_owned();
-    additions.iter().rev().for_each(|(at, addition)| text.insert_str(*at, addition));
+    edits.into_iter().rev().for_each(|((start, end), new)| text.replace_range(start..end, &new));
     text
 }
 
-/// A guard for each total that the table stores in another type.
+/// A guard for each total that the table stores in another type. [`limit_sums`] has those of the integers that merges add up.
 pub(super) fn column_guards(mapping: &Mapping, grouping: &Grouping<'_>) -> Vec<String> {
     let of = |Inserted { column, .. }: &Inserted| {
-        let output = mapping
-            .old
-            .column(&column.name)
-            .filter(|it| it.data_type != column.data_type && !is_state(it))?;
-        // A negative amount wraps in an unsigned column, and the merge that adds it gives the right sum all the same.
-        let may_subtract = mapping.new.combines(column)
-            && Type::parse(&output.data_type).name.starts_with("Int")
-            && Type::parse(&column.data_type).name.starts_with("UInt");
-        let name = identifier(&column.name);
-        let value = if may_subtract { format!("abs({name})") } else { name };
-        guard(&value, &column.data_type).filter(|_| can_grow(&[Token::Quoted(column.name.clone())], grouping))
+        let output = mapping.old.column(&column.name).filter(|it| !is_state(it))?;
+        let name = &[Token::Quoted(column.name.clone())];
+        let is_converted = output.data_type != column.data_type
+            || grouping.select.reaches(name, ALIASES_DEEP + 1, &|it| widened(it).is_some());
+        guard(&identifier(&column.name), &column.data_type)
+            .filter(|_| is_converted && can_grow(name, grouping) && !is_summed_integer(&mapping.new, column))
     };
     mapping.inserted.iter().filter_map(of).collect()
 }
 
-/// The value and the type, if the tokens begin with `toType(value)` or `CAST(value, 'Type')`.
+/// Gives each view the table's narrow sums, and a guard for each amount that it adds to one of them.
+pub(super) fn limit_sums(table: &Side, views: &mut [Method]) {
+    let mut types = BTreeMap::new();
+    for column in table.columns.iter().filter(|it| is_summed_integer(table, it)) {
+        // A negative amount wraps in an unsigned column, and the merge that adds it gives the right sum all the same. Only the
+        // signed type tells it from a large one.
+        let mut outputs = views.iter().filter_map(|it| it.mapping.old.column(&column.name));
+        let may_subtract = outputs.any(|it| Type::parse(&it.data_type).name.starts_with("Int"));
+        let name = Type::parse(&column.data_type).name;
+        types.insert(&column.name, if may_subtract { name.replace('U', "") } else { name });
+    }
+    let sums = NarrowSum::all(table, |Column { name, .. }| {
+        types.get(name).map_or(identifier(name), |data_type| format!("to{data_type}({})", identifier(name)))
+    });
+    for Method { mapping, feed, .. } in views {
+        let Some(feed) = feed else { continue };
+        let filled = types.iter().filter(|(name, _)| mapping.inserted(name).is_some());
+        feed.guards.extend(filled.filter_map(|(name, data_type)| guard(&identifier(name), data_type)));
+        feed.narrow_sums.clone_from(&sums);
+    }
+}
+
+fn is_summed_integer(table: &Side, column: &Column) -> bool {
+    table.merge_of(column).as_deref() == Some("sum")
+        && NARROW_INTEGERS.contains(&Type::parse(&column.data_type).name.as_str())
+}
+
+/// The function that adds in 64 bits, if the tokens begin with one that keeps the type of its argument. A state must keep its function.
+fn widened(tokens: &[Token]) -> Option<String> {
+    let (sum, combinators) = called(tokens)?.split_once("WithOverflow")?;
+    let has_states = ["State", "Merge"].iter().any(|it| combinators.replace("SimpleState", "").contains(it));
+    (!has_states).then(|| identifier(&format!("{sum}{combinators}")))
+}
+
+/// The value and the type, if the tokens begin with `toType(value)`, `CAST(value, 'Type')` or one of their variants.
 fn conversion(tokens: &[Token]) -> Option<(&[Token], &str)> {
-    let function = called(tokens)?;
+    let function = called(tokens)?.split("Or").next()?;
     match split_list(parenthesised(&tokens[1..])?)[..] {
-        [value] => Some((value, function.strip_prefix("to").filter(|it| NARROW.contains(it))?)),
-        [value, [Token::Text(data_type)]] if function.eq_ignore_ascii_case("CAST") => {
+        [value, [Token::Text(data_type)], ..] if function.to_lowercase().ends_with("cast") => {
             Some((value, data_type))
         }
-        _ => None,
+        [value, ..] => Some((value, function.strip_prefix("to").filter(|it| NARROW_INTEGERS.contains(it))?)),
+        [] => None,
     }
 }
 
@@ -86,7 +121,7 @@ fn can_grow(value: &[Token], grouping: &Grouping<'_>) -> bool {
 /// A condition that fails the query if 64 bits would give another value. There is none for a type without narrow integers.
 fn guard(value: &str, data_type: &str) -> Option<String> {
     let narrow = Type::parse(data_type).text;
-    let wide = NARROW.iter().fold(narrow.clone(), |text, name| text.replace(name, "Int64"));
+    let wide = NARROW_INTEGERS.iter().fold(narrow.clone(), |text, name| text.replace(name, "Int64"));
     let [in_narrow, in_wide] =
         [&narrow, &wide].map(|it| format!("toString(CAST(assumeNotNull({value}), {}))", literal(it)));
     (wide != narrow && !narrow.contains("AggregateFunction(")).then(|| {

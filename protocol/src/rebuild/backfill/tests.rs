@@ -35,7 +35,8 @@ fn refusals(source: &str, target: (&str, &str), text: &str) -> Vec<Finding> {
     };
     let aggregates =
         &["sum", "sumwithoverflow", "count", "min", "max", "uniq", "avg"].map(str::to_owned).into();
-    let mut backfill = Backfill { kept: &[].into(), aggregates, accepted: &[].into(), refusals: Vec::new() };
+    let mut backfill =
+        Backfill { kept: &[].into(), aggregates, accepted: &[].into(), lookups: &[], refusals: Vec::new() };
     let judged =
         backfill.method(&view, &Side::of(&target, &own, ErrorCode::TargetInvalid).unwrap(), prefix(0));
     backfill.refusals.into_iter().chain(judged.err()).collect()
@@ -48,7 +49,7 @@ fn a_view_needs_exactly_the_risks_of_its_shape() {
     let cases: [(_, _, _, &[Risk]); _] = [
         (plain, (plain, "k, n"), "SELECT k, min(n) AS n FROM db.t GROUP BY k", &[]),
         (plain, (plain, "k"), "SELECT k, count() AS s FROM db.t GROUP BY k", &[]),
-        (plain, (plain, "k"), "SELECT k, sumWithOverflow(s) AS s FROM db.t GROUP BY k", &[OtherBatches]),
+        (plain, (plain, "k"), "SELECT k, sumWithOverflow(s) AS s FROM db.t GROUP BY k", &[]),
         (plain, (plain, "k"), "SELECT k, uniq(n) AS n FROM db.t GROUP BY k", &[OtherBatches]),
         (plain, (sums, "k, n"), "SELECT k, sum(n) AS n FROM db.t GROUP BY k", &[OtherBatches]),
         (

@@ -1,7 +1,7 @@
 //! Y-2: selects rows by their block numbers. Conditions on a part's name let the server skip the other parts.
 
 use super::keys::list;
-use super::shards::without_beaten_rows;
+use super::shards::taken_rows;
 use crate::clickhouse::sql::{literal, literals, table};
 use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::rebuild::{Chunk, Ends, Family, Feed, Method, Ranges, Side, Slice, Unit};
@@ -44,12 +44,12 @@ pub(super) fn chunk_of(method: &Method, chunk: &Chunk, clauses: &str) -> String 
 pub(super) fn stored_chunk(method: &Method, chunk: &Chunk, clauses: &str) -> String {
     let reads_offsets = chunk.slice.is_some() || method.is_ordered();
     if !(reads_offsets && method.skips_deleted_rows) {
-        return stored_rows(method, chunk) + &without_beaten_rows(method, chunk, "") + clauses;
+        return stored_rows(method, chunk) + &taken_rows(method, chunk, "") + clauses;
     }
     // PREWHERE, so that no conversion fails on a deleted row.
     let rows =
         format!("{} PREWHERE _row_exists {}", table(&method.mapping.old.name), selection(method, chunk));
-    rows + &without_beaten_rows(method, chunk, " AND _row_exists") + clauses + WITH_DELETED_ROWS
+    rows + &taken_rows(method, chunk, " AND _row_exists") + clauses + WITH_DELETED_ROWS
 }
 
 /// What follows FROM for these rows of the target, or for what a view makes of them. It ends in a condition.
@@ -67,16 +67,41 @@ fn stored_rows(method: &Method, chunk: &Chunk) -> String {
     format!("{} {}", table(&method.mapping.old.name), selection(method, chunk))
 }
 
+/// Counts the stored rows of each part that has blocks of the chunk, with the columns of a checksum.
+pub(super) fn counts_of_parts(method: &Method, chunk: &Chunk) -> String {
+    let offsets = chunk.slice.as_ref().map(|it| format!(" AND {}", has_offsets(&it.offsets)));
+    format!(
+        "SELECT CAST(_part, 'String') AS __partition, __rows, toUInt64(0) AS __hash FROM \
+         (SELECT _part, count() AS __rows FROM {} WHERE {}{} GROUP BY _part{WITH_DELETED_ROWS})",
+        table(&method.mapping.old.name),
+        overlapping(&unprefixed(method, &chunk.ranges)),
+        offsets.unwrap_or_default(),
+    )
+}
+
+pub(super) fn has_offsets(Range { start, end }: &Range<u64>) -> String {
+    format!("_part_offset >= {start} AND _part_offset < {end}")
+}
+
+/// The method's own ranges, by the ids that their partitions have on the server.
+fn unprefixed(method: &Method, ranges: &Ranges) -> Ranges {
+    ranges
+        .iter()
+        .filter_map(|(id, range)| Some((id.strip_prefix(method.prefix())?.to_owned(), range.clone())))
+        .collect()
+}
+
+/// Selects all rows of the parts that have any of these blocks.
+fn overlapping(ranges: &Ranges) -> String {
+    let Range { start, end } = bounds(ranges);
+    format!("{} AND {LAST_BLOCK} >= {start} AND {FIRST_BLOCK} < {end}", partitions(ranges))
+}
+
 fn selection(method: &Method, Chunk { ranges, slice, .. }: &Chunk) -> String {
-    let prefix = method.feed.as_ref().map_or("", |feed| &feed.prefix);
-    let own =
-        ranges.iter().filter_map(|(id, range)| Some((id.strip_prefix(prefix)?.to_owned(), range.clone())));
-    let ranges = &Ranges::from_iter(own);
+    let ranges = &unprefixed(method, ranges);
     let Range { start, end } = bounds(ranges);
     let blocks = match method.unit {
-        Unit::Block if method.mirrors() => {
-            format!("{} AND {LAST_BLOCK} >= {start} AND {FIRST_BLOCK} < {end}", partitions(ranges))
-        }
+        Unit::Block if method.mirrors() => overlapping(ranges),
         Unit::Block => within(ranges),
         Unit::Part => format!("{} AND {FIRST_BLOCK} >= {start} AND {LAST_BLOCK} < {end}", partitions(ranges)),
         Unit::Partition => {
@@ -93,10 +118,9 @@ fn selection(method: &Method, Chunk { ranges, slice, .. }: &Chunk) -> String {
     // The server tests each condition again for every row, and those on blocks cost more than the query of a usual view.
     let is_whole = range.start <= part.min_block && part.max_block < range.end;
     format!(
-        "WHERE startsWith(_part, {}) AND _part_offset >= {} AND _part_offset < {}{}",
+        "WHERE startsWith(_part, {}) AND {}{}",
         literal(&format!("{id}_{}_{}_", part.min_block, part.max_block)),
-        offsets.start,
-        offsets.end,
+        has_offsets(offsets),
         if is_whole { String::new() } else { format!(" AND {blocks}") },
     )
 }

@@ -1,11 +1,10 @@
 //! Y-5, Y-15: the hash of a row, which is the same in both tables.
 
-use crate::clickhouse::sql::distribution::remainder;
+use super::shards::belongs_to;
 use crate::clickhouse::sql::{hashable, identifier};
 use publication_protocol::identity::ServerUuid;
 use publication_protocol::unstable::data_type::Type;
 use publication_protocol::unstable::rebuild::{Column, Inserted, Method, Sharding, Source};
-use std::ops::Range;
 
 /// Of a row of the target, as the candidate would store it. Defaults are left out, because they may differ each time.
 pub(super) fn old_hash(method: &Method) -> String {
@@ -18,13 +17,10 @@ pub(super) fn new_hash(method: &Method) -> String {
 
 /// Of a row of the candidate, or 0 if that belongs to another shard.
 pub(super) fn landed_hash(method: &Method, server: &ServerUuid) -> String {
-    let Some(sharding) = method.variant.rebalance() else { return new_hash(method) };
-    let remainder = remainder(&sharding_key(method, sharding), sharding.total_weight());
-    let Range { start, end } = sharding.remainders(server);
-    format!(
-        "CAST(if(({remainder} AS __remainder) >= {start} AND __remainder < {end}, {}, 0), 'UInt64')",
-        new_hash(method)
-    )
+    if !method.variant.crosses_shards() {
+        return new_hash(method);
+    }
+    format!("CAST(if({}, {}, 0), 'UInt64')", belongs_to(method, method.shard_of(server)), new_hash(method))
 }
 
 pub(super) fn sharding_key(method: &Method, sharding: &Sharding) -> String {

@@ -35,7 +35,7 @@ pub(super) fn lost(
     );
     let rows = Rows { method, keys, crosses_shards: across.is_some(), undeleted: "", new_rows };
     let (in_the_partitions, end) =
-        across.map_or((partitions(ranges), end), |it| ("1".to_owned(), end_of_partition(&it.ends)));
+        across.map_or((partitions(ranges), end), |it| ("1".to_owned(), end_of_partition(&it.ends, "")));
     let old = format!(
         "SELECT tuple({}) AS __key, 'old' AS __side, CAST(max(_partition_id), 'String') AS __from, min({LAST_BLOCK} < {end}) AS __is_settled{} \
          FROM {} WHERE _partition_id NOT IN ({}) AND NOT {} AND {in_the_partitions} AND {} GROUP BY __key",

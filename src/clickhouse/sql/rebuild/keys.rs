@@ -1,16 +1,56 @@
 //! Y-11: the SQL of the scans. Each groups rows by a key, and within that into *variants*, and looks for one group with a fault.
 
-use super::blocks::{FIRST_BLOCK, WITH_DELETED_ROWS, rows_of};
-use super::hashes::{new_hash, old_hash};
+use super::blocks::{FIRST_BLOCK, WITH_DELETED_ROWS, partitions, rows_of, within};
+use super::hashes::{new_hash, of_columns, old_hash};
 use super::rows::FOUND;
-use super::shards::{on_all, rank};
+use super::shards::{belongs_to, end_of_partition, everywhere, rank};
 use crate::clickhouse::sql::table;
-use publication_protocol::unstable::rebuild::{Both, Chunk, Ends, Keys, Method, Ranges, Scan, Unit, Value};
+use publication_protocol::unstable::rebuild::{
+    Both, ByShard, Chunk, Keys, Method, NarrowSum, Ranges, Scan, Unit, Value,
+};
 
-pub(super) fn scan(method: &Method, scan: &Scan, ranges: &Ranges, ends: &Ends, keys: Keys) -> String {
+pub(super) fn scan(method: &Method, scan: &Scan, ranges: &Ranges, ends: &ByShard, keys: Keys) -> String {
+    let (faults, settings) = faults(method, scan, ranges, ends, keys);
+    format!("SELECT {FOUND} FROM {faults} LIMIT 1{settings}")
+}
+
+/// Y-14: the same scan over all rows. It gives each key with the shards, or the values, that disagree.
+pub(in crate::clickhouse) fn listing(method: &Method, scan: &Scan) -> Option<String> {
+    method.variant.crosses_shards().then(|| {
+        let all = Keys::Share { share: 0, shares: 1 };
+        let (faults, settings) = faults(method, scan, &Ranges::new(), &ByShard::new(), all);
+        format!("SELECT __key AS split_key, groupArray(__by) AS split_between FROM {faults}{settings}")
+    })
+}
+
+/// The answer to `Question::Wrapping`.
+pub(super) fn wrapping(method: &Method, ranges: &Ranges) -> String {
+    let (candidate, key) = (table(&method.mapping.new.name), list(method.criteria.identity.new.iter()));
+    let new_rows = format!("{candidate} WHERE {}", within(ranges));
+    let rows = Rows { method, keys: Keys::OfNewRows, crosses_shards: false, undeleted: "", new_rows };
+    let sums = method.feed.iter().flat_map(|it| &it.narrow_sums);
+    format!(
+        "SELECT {FOUND} FROM {candidate} WHERE {} AND {} GROUP BY {key} HAVING {} LIMIT 1",
+        partitions(ranges),
+        rows.has_key(&key, &key),
+        Vec::from_iter(sums.map(|it| wraps(it, &it.argument))).join(" OR "),
+    )
+}
+
+/// Gives what follows FROM for the groups with a fault, and the clause that must end the query.
+fn faults(
+    method: &Method,
+    scan: &Scan,
+    ranges: &Ranges,
+    ends: &ByShard,
+    keys: Keys,
+) -> (String, &'static str) {
     let chunk = Chunk { ranges: ranges.clone(), ..Chunk::default() };
     let reads_offsets = method.unit != Unit::Partition
-        && matches!(scan, Scan::Tied { .. } | Scan::Uncancelled { .. } | Scan::Reordered { .. });
+        && matches!(
+            scan,
+            Scan::Tied { .. } | Scan::Unchained { .. } | Scan::Uncancelled { .. } | Scan::Reordered { .. }
+        );
     let place = if reads_offsets { format!("({FIRST_BLOCK}, _part_offset)") } else { "0".to_owned() };
     let (undeleted, settings) = if reads_offsets && method.skips_deleted_rows {
         (" AND _row_exists", WITH_DELETED_ROWS)
@@ -30,7 +70,7 @@ pub(super) fn scan(method: &Method, scan: &Scan, ranges: &Ranges, ends: &Ends, k
             faulty(&rows.with_candidate(key, &[], &value), &is_tied("__value"), "max(__variant)")
         }
         Scan::Hidden { tombstone } => {
-            format!("SELECT {FOUND} FROM {} AND {tombstone} != 0 LIMIT 1", rows.new_rows)
+            format!("{} AND {tombstone} != 0", rows.new_rows)
         }
         Scan::Joined { identity } => faulty(&rows.of_target(ends, identity, "0"), "count()", "count() > 1"),
         Scan::Tied { identity, version } => faulty(
@@ -43,13 +83,26 @@ pub(super) fn scan(method: &Method, scan: &Scan, ranges: &Ranges, ends: &Ends, k
             &is_tied("__variant"),
         ),
         Scan::Overflows { identity, sums } => {
-            let of_a_shard = (1..=sums.len()).map(|at| format!("sumWithOverflow(__value.{at})"));
-            let wraps =
-                (1..=sums.len()).map(|at| format!("sum(__variant.{at}) != sumWithOverflow(__variant.{at})"));
+            let each = || (1_usize..).zip(sums);
+            let values = Vec::from_iter(sums.iter().map(|it| it.argument.as_str())).join(", ");
+            let of_a_shard = each().map(|(at, it)| format!("{}WithOverflow(__value.{at})", it.function));
             faulty(
-                &rows.of_target(ends, identity, &format!("tuple({})", sums.join(", "))),
+                &rows.of_target(ends, identity, &format!("tuple({values})")),
                 &format!("tuple({})", Vec::from_iter(of_a_shard).join(", ")),
-                &Vec::from_iter(wraps).join(" OR "),
+                &Vec::from_iter(each().map(|(at, it)| wraps(it, &format!("__variant.{at}")))).join(" OR "),
+            )
+        }
+        Scan::Unchained { identity, sign, values } => {
+            let (state, stays) = (of_columns(values), belongs_to(method, "_shard_num"));
+            // A shard's first row may cancel a state, and its last row may leave one. The hash 0 stands for none.
+            let stays_cancels_leaves = "(min(__value).4, if(min(__value).2 < 0, min(__value).3, 0), if(max(__value).2 > 0, max(__value).3, 0))";
+            let (moving, staying) = ("min(__variant)", "max(__variant)");
+            faulty(
+                &rows.of_target(ends, identity, &format!("({place}, {sign}, {state}, {stays})")),
+                stays_cancels_leaves,
+                &format!(
+                    "count() > 1 AND NOT (count() = 2 AND {staying}.1 AND {moving}.2 = 0 AND {moving}.3 = {staying}.2)"
+                ),
             )
         }
         Scan::Split { key, element } => faulty(
@@ -94,7 +147,12 @@ pub(super) fn scan(method: &Method, scan: &Scan, ranges: &Ranges, ends: &Ends, k
             faulty(&rows.with_candidate(key, &[], &value), differs, "max(__variant)")
         }
     };
-    query + settings
+    (query, settings)
+}
+
+/// Whether a merge of these values would give another sum than a reader gets.
+fn wraps(NarrowSum { function, .. }: &NarrowSum, values: &str) -> String {
+    format!("{function}({values}) != {function}WithOverflow({values})")
 }
 
 /// Over tuples of a version, a place and a hash: the highest and the lowest hash of the highest version differ.
@@ -105,8 +163,7 @@ fn is_tied(row: &str) -> String {
 /// `variant` aggregates the values of one variant, and `fault` the results of one key.
 fn faulty(rows: &str, variant: &str, fault: &str) -> String {
     format!(
-        "SELECT {FOUND} FROM (SELECT __key, {variant} AS __variant FROM ({rows}) GROUP BY __key, __by) \
-         GROUP BY __key HAVING {fault} LIMIT 1"
+        "(SELECT __key, __by, {variant} AS __variant FROM ({rows}) GROUP BY __key, __by) GROUP BY __key HAVING {fault}"
     )
 }
 
@@ -122,15 +179,17 @@ pub(super) struct Rows<'a> {
 }
 
 impl Rows<'_> {
-    /// Old identities stay apart only in the target.
-    fn of_target(&self, ends: &Ends, identity: &Both<Vec<String>>, value: &str) -> String {
-        let ranges =
-            ends.iter().filter(|(_, end)| **end > 0).map(|(id, end)| (id.clone(), 0..*end)).collect();
-        let all = match self.method.variant.rebalance() {
-            Some(sharding) => {
-                format!("{} WHERE 1", on_all(&sharding.cluster, &self.method.mapping.old.name))
-            }
-            None => rows_of(self.method, &Chunk { ranges, ..Chunk::default() }),
+    /// Old identities stay apart only in the target. Without `ends`, a query across shards reads all its rows.
+    fn of_target(&self, ends: &ByShard, identity: &Both<Vec<String>>, value: &str) -> String {
+        let target = everywhere(self.method, &self.method.mapping.old.name);
+        let all = if !self.crosses_shards {
+            let ranges =
+                ends.values().flatten().filter(|(_, end)| **end > 0).map(|(id, end)| (id.clone(), 0..*end));
+            rows_of(self.method, &Chunk { ranges: ranges.collect(), ..Chunk::default() })
+        } else if ends.is_empty() {
+            format!("{target} WHERE 1")
+        } else {
+            format!("{target} WHERE {FIRST_BLOCK} < {}", end_of_partition(ends, self.method.prefix()))
         };
         let identity = identity.clone().map(|key| list(key.iter()));
         select(

@@ -6,9 +6,9 @@
 use super::blocks::{FIRST_BLOCK, LAST_BLOCK, WITH_DELETED_ROWS, is_visible_with_final};
 use super::hashes::{bits, key_values, new_hash, old_hash};
 use super::rows::has_expired;
-use super::shards::{self, belongs_to, end_of_partition, on_all};
+use super::shards::{self, belongs_to, everywhere, watermark};
 use super::sums::{OldPartition, finalized, readings, stored_rows};
-use crate::clickhouse::sql::{Sql, hashable, identifier, literal, literals, table};
+use crate::clickhouse::sql::{Sql, hashable, identifier, literal, literals};
 use publication_protocol::unstable::rebuild::{
     Aggregate, Content, Ends, Family, Keys, Merging, Method, Side, Unit,
 };
@@ -78,8 +78,7 @@ impl Rows<'_> {
     }
 
     fn table(&self) -> String {
-        let name = &self.side().name;
-        self.method.variant.rebalance().map_or_else(|| table(name), |it| on_all(&it.cluster, name))
+        everywhere(self.method, &self.side().name)
     }
 
     fn in_the_partitions(&self) -> String {
@@ -103,7 +102,7 @@ impl Rows<'_> {
         if self.method.unit != Unit::Block {
             return "1".to_owned();
         }
-        let end = end_of_partition(&self.query.copied);
+        let end = watermark(self.method, &self.query.copied);
         format!(
             "__key NOT IN (SELECT {} FROM {} WHERE {} AND {FIRST_BLOCK} < {end} AND {LAST_BLOCK} >= {end} \
              AND _block_number BETWEEN {end} AND {LAST_BLOCK})",
@@ -152,7 +151,7 @@ impl Rows<'_> {
         let OldPartition { selected, names, .. } = OldPartition::of(self.method, self.of_candidate);
         if !self.of_candidate {
             // A condition on the names of parts applies before FINAL.
-            conditions.push(format!("{FIRST_BLOCK} < {}", end_of_partition(&self.query.copied)));
+            conditions.push(format!("{FIRST_BLOCK} < {}", watermark(self.method, &self.query.copied)));
         }
         if let Some(Keys::Share { share, shares }) = self.query.keys {
             conditions.push(format!("reinterpretAsUInt64(__key) % {shares} = {share}"));

@@ -13,6 +13,7 @@ mod shards;
 pub(in crate::clickhouse) mod sums;
 
 pub(crate) use blocks::late_rows;
+pub(in crate::clickhouse) use keys::listing;
 
 use super::activity::{HEAD, called};
 use super::aftermath::drop_limit;
@@ -21,6 +22,10 @@ use publication_protocol::identity::Names;
 use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::rebuild::{Background, Mark, NewTable, QUERY_PREFIX, SnapshotRequest};
 use publication_protocol::unstable::server_error::{TABLE_UUID_MISMATCH, TOO_MANY_PARTS};
+
+/// The fields of a `Part`.
+const PART: &str = "name, partition_id, min_block_number, max_block_number, rows, data_uncompressed_bytes, cityHash64(hash_of_all_files), \
+    toUInt64(delete_ttl_info_max), toBool(has_lightweight_delete), toBool(level), toUInt64(modification_time)";
 
 /// The clock, the tables, their databases' engines and the running statements. With `parts_of`, also paths, parts, mutations and
 /// the parts that a user has detached.
@@ -55,9 +60,7 @@ pub(in crate::clickhouse) fn snapshot(ask: &SnapshotRequest) -> Vec<Inner> {
         let own = ask.parts_of.iter().map(|it| TableName { table: it.clone(), ..ask.target.clone() });
         let these = among("table", &Vec::from_iter(own.chain(ask.sources.clone())));
         reads.push(format!(
-            "SELECT database, table, data_version, (name, partition_id, min_block_number, max_block_number, rows, data_uncompressed_bytes, \
-             cityHash64(hash_of_all_files), toUInt64(delete_ttl_info_max), toBool(has_lightweight_delete), toBool(level), toUInt64(modification_time)) \
-             FROM system.parts WHERE {these} AND active"
+            "SELECT database, table, data_version, ({PART}) FROM system.parts WHERE {these} AND active"
         ));
         reads.push(format!(
             "SELECT database, table, min(is_done), maxIf(toUInt64OrZero(extract(mutation_id, '[0-9]+')) + 1, position(command, '{QUERY_PREFIX}') = 0) \
@@ -68,6 +71,15 @@ pub(in crate::clickhouse) fn snapshot(ask: &SnapshotRequest) -> Vec<Inner> {
         ));
     }
     reads.into_iter().map(Inner).collect()
+}
+
+/// Y-12: a part stays listed for some minutes after a merge has replaced it.
+pub(in crate::clickhouse) fn parts(table: &TableName, names: &[&str]) -> Inner {
+    Inner(format!(
+        "SELECT {PART} FROM system.parts WHERE {} AND name IN ({})",
+        among("table", std::slice::from_ref(table)),
+        literals(names.iter().copied().chain([""]))
+    ))
 }
 
 /// Y-3.

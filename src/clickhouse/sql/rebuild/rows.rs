@@ -1,8 +1,8 @@
 //! Y-1, Y-2, Y-5: the SQL that copies, deletes and proves a rebuild's rows. No value leaves the server.
 
-use super::blocks::{FIRST_BLOCK, chunk_of, stored_chunk, within};
+use super::blocks::{FIRST_BLOCK, chunk_of, counts_of_parts, stored_chunk, within};
 use super::hashes::{landed_hash, old_hash, sharding_key};
-use super::shards::on_all;
+use super::shards::{everywhere, waiting};
 use super::sums::for_the_ledger;
 use super::{history, keys};
 use crate::clickhouse::conversion::Conversion;
@@ -121,11 +121,16 @@ pub(in crate::clickhouse) fn ask(method: &Method, server: &ServerUuid, question:
             format!("SELECT {FOUND} FROM {candidate} WHERE {} LIMIT 1", deleted(method, deletion))
         }
         // One statement reads both, so that no row policy or DELETE comes between them.
-        Question::Fed { chunk, started_seconds } => format!(
-            "{} UNION ALL {}",
-            for_the_ledger(method, server, false, *started_seconds, |end| stored_chunk(method, chunk, end)),
-            ask(method, server, &Question::Source(chunk.clone())).0,
-        ),
+        Question::Fed { chunk, started_seconds } => {
+            let input = if method.has_uncompared_source() {
+                counts_of_parts(method, chunk)
+            } else {
+                for_the_ledger(method, server, false, *started_seconds, |end| {
+                    stored_chunk(method, chunk, end)
+                })
+            };
+            format!("{input} UNION ALL {}", ask(method, server, &Question::Source(chunk.clone())).0)
+        }
         Question::Results { ranges, started_seconds } => format!(
             "{} UNION ALL {}",
             for_the_ledger(method, server, true, *started_seconds, |end| format!(
@@ -135,6 +140,8 @@ pub(in crate::clickhouse) fn ask(method: &Method, server: &ServerUuid, question:
             ask(method, server, &Question::Landed(ranges.clone())).0,
         ),
         Question::Scan { scan, ranges, ends, keys } => keys::scan(method, scan, ranges, ends, *keys),
+        Question::Wrapping(ranges) => keys::wrapping(method, ranges),
+        Question::Waiting { moved } => waiting(method, method.shard_of(server), moved),
         Question::Values { expression, chunk } => {
             checksum(&format!("byteSize(tuple({expression}))"), &chunk_of(method, chunk, ""))
         }
@@ -167,10 +174,7 @@ pub(in crate::clickhouse) fn ask(method: &Method, server: &ServerUuid, question:
                 &chunk_of(method, chunk, ""),
             )
         }
-        Question::Shards => {
-            let cluster = method.variant.rebalance().map_or("", |it| &it.cluster);
-            checksum("toUInt64(0)", &on_all(cluster, &method.mapping.new.name))
-        }
+        Question::Shards => checksum("toUInt64(0)", &everywhere(method, &method.mapping.new.name)),
         // WHERE takes no aggregate or window function.
         Question::Trial(expression) => {
             // For a view, this is the sharding key of its results.

@@ -1,30 +1,44 @@
 //! Y-13, Y-14: the SQL with which one query reads the rows of all shards.
 
-use super::blocks::{FIRST_BLOCK, bounds, partitions, rows_of};
+use super::blocks::{FIRST_BLOCK, LAST_BLOCK, bounds, partitions, rows_of};
 use super::hashes::{key_values, sharding_key};
 use super::keys::{Rows, list};
 use crate::clickhouse::sql::distribution::remainder;
-use crate::clickhouse::sql::literals;
+use crate::clickhouse::sql::{literals, table};
 use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::rebuild::{Chunk, Ends, Keys, Method};
-use std::collections::BTreeMap;
+use publication_protocol::unstable::rebuild::{ByShard, Chunk, Keys, MOVING, Method, Pass};
+use std::fmt::Display;
 
 /// The table on one replica of each shard.
 pub(super) fn on_all(cluster: &str, name: &TableName) -> String {
     format!("cluster({})", literals([cluster, &name.database, &name.table]))
 }
 
-/// The block at which a row's partition ends, or 0 for one that is not listed. The shard 0 stands for a local table.
-pub(super) fn end_of_partition(by_shard: &BTreeMap<u64, Ends>) -> String {
+/// This table on all shards if the method crosses them, and otherwise on the server that runs the query.
+pub(super) fn everywhere(method: &Method, name: &TableName) -> String {
+    method.variant.rebalance().map_or_else(|| table(name), |it| on_all(&it.cluster, name))
+}
+
+/// The block at which a row's partition ends, or 0 for one that is not listed with this prefix.
+pub(super) fn end_of_partition(by_shard: &ByShard, prefix: &str) -> String {
     by_shard.iter().fold("0".to_owned(), |others, (shard, ends)| {
-        let known = ends.iter().map(|(id, end)| (id.clone(), 0..*end));
+        let known = ends.iter().filter_map(|(id, end)| Some((id.strip_prefix(prefix)?.to_owned(), 0..*end)));
         let own = bounds(&known.chain([(String::new(), 0..0)]).collect()).end;
         if *shard == 0 { own } else { format!("if(_shard_num = {shard}, {own}, {others})") }
     })
 }
 
+/// The watermark of the pass that copies a row of the target.
+pub(super) fn watermark(method: &Method, copied: &ByShard) -> String {
+    let end = end_of_partition(copied, "");
+    if method.pass == Pass::All {
+        return end;
+    }
+    format!("if({}, {end}, {})", belongs_to(method, "_shard_num"), end_of_partition(copied, MOVING))
+}
+
 /// Whether the sharding key selects this shard for a row.
-pub(super) fn belongs_to(method: &Method, shard: &str) -> String {
+pub(super) fn belongs_to(method: &Method, shard: impl Display) -> String {
     let Some(sharding) = method.variant.rebalance() else { return "1".to_owned() };
     let remainder = remainder(&sharding_key(method, sharding), sharding.total_weight());
     let starts = format!("arrayCumSum({:?})", [&[0], sharding.weights.as_slice()].concat());
@@ -33,17 +47,44 @@ pub(super) fn belongs_to(method: &Method, shard: &str) -> String {
 
 /// Ranks the target's rows of one key on all shards. Of equal versions, the row on its right shard may win.
 pub(super) fn rank(method: &Method, version: &str) -> String {
-    if method.prefers_placed_rows() {
+    if method.prefers_placed_rows() || method.pass != Pass::All {
         format!("({version}, {})", belongs_to(method, "_shard_num"))
     } else {
         version.to_owned()
     }
 }
 
-/// Continues the condition of a chunk. A row that loses to a rival is left out, because it would win if it arrived after that.
-pub(super) fn without_beaten_rows(method: &Method, chunk: &Chunk, undeleted: &'static str) -> String {
-    let Some(rivals) = &chunk.rivals else { return String::new() };
-    let (identity, stays) = (&method.criteria.identity.old, belongs_to(method, &rivals.shard.to_string()));
+/// The answer to `Question::Waiting` on this shard.
+pub(super) fn waiting(method: &Method, shard: u64, moved: &ByShard) -> String {
+    let (target, key) = (&method.mapping.old.name, list(method.criteria.identity.old.iter()));
+    let listed = partitions(&moved.values().flatten().map(|(id, end)| (id.clone(), 0..*end)).collect());
+    let new_rows = format!(
+        "{} WHERE {listed} AND {LAST_BLOCK} >= {} AND _shard_num != {shard} AND {}",
+        everywhere(method, target),
+        end_of_partition(moved, ""),
+        belongs_to(method, shard),
+    );
+    let arriving = Rows { method, keys: Keys::OfNewRows, crosses_shards: false, undeleted: "", new_rows };
+    format!(
+        "SELECT CAST(_partition_id, 'String') AS __partition, count() AS __rows, min({FIRST_BLOCK}) AS __hash FROM {} WHERE {listed} AND {} GROUP BY __partition",
+        table(target),
+        arriving.has_key(&key, &key),
+    )
+}
+
+/// Continues the condition of a chunk, for the rows that a rebalance takes from it.
+pub(super) fn taken_rows(method: &Method, chunk: &Chunk, undeleted: &'static str) -> String {
+    match &chunk.rivals {
+        Some(rivals) => without_beaten_rows(method, chunk, rivals, undeleted),
+        None if method.pass == Pass::All || chunk.ranges.is_empty() => String::new(),
+        None if method.pass == Pass::Moving => format!(" AND NOT {}", belongs_to(method, chunk.shard)),
+        None => format!(" AND {}", belongs_to(method, chunk.shard)),
+    }
+}
+
+/// A row that loses to a rival is left out, because it would win if it arrived after that.
+fn without_beaten_rows(method: &Method, chunk: &Chunk, rivals: &ByShard, undeleted: &'static str) -> String {
+    let (identity, stays) = (&method.criteria.identity.old, belongs_to(method, chunk.shard));
     let version = method.mapping.on_old(method.mapping.new.version().map_or("0", |it| it));
     let row = format!("sipHash128({}, {version})", key_values(method, identity));
     let new_rows = format!("{}{undeleted} AND NOT {stays}", rows_of(method, chunk));
@@ -53,9 +94,9 @@ pub(super) fn without_beaten_rows(method: &Method, chunk: &Chunk, undeleted: &'s
     );
     format!(
         " AND ({stays} OR {row} NOT IN (SELECT {row} FROM {} WHERE {} AND {FIRST_BLOCK} < {}{undeleted} AND {} AND {}))",
-        on_all(&rivals.cluster, &method.mapping.old.name),
+        everywhere(method, &method.mapping.old.name),
         partitions(&chunk.ranges),
-        end_of_partition(&rivals.ends),
+        end_of_partition(rivals, ""),
         belongs_to(method, "_shard_num"),
         moving.has_key(&key, &key),
     )

@@ -1,6 +1,6 @@
 //! Y-15: the SQL that adds up the rows of whole parts, and what both queries of the comparison have in common.
 
-use super::blocks::WITH_DELETED_ROWS;
+use super::blocks::{WITH_DELETED_ROWS, has_offsets};
 use super::hashes::{bits, key_values, landed_hash, of_columns, old_hash};
 use crate::clickhouse::sql::{Sql, hashable, identifier, literals, table};
 use publication_protocol::identity::ServerUuid;
@@ -81,9 +81,7 @@ pub(in crate::clickhouse) fn of_parts(
     let name = table(if of_candidate { &method.mapping.new.name } else { &method.mapping.old.name });
     let mut selection =
         format!("WHERE _part IN ({})", literals(names.iter().map(String::as_str).chain([""])));
-    if let Some(Range { start, end }) = offsets {
-        selection += &format!(" AND _part_offset >= {start} AND _part_offset < {end}");
-    }
+    selection.extend(offsets.map(|it| format!(" AND {}", has_offsets(it))));
     let (undeleted, settings) = if offsets.is_some() && method.skips_deleted_rows {
         ("PREWHERE _row_exists", WITH_DELETED_ROWS)
     } else {

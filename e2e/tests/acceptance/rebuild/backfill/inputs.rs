@@ -11,6 +11,7 @@ use serde_json::json;
 pub const CASES: &[Case] = &[
     case("backfill_of_distinct_rows_without_a_version", ONE_SERVER, |s| Box::pin(distinct_rows(s))),
     case("backfill_with_a_row_policy_on_a_lookup", ONE_SERVER, |s| Box::pin(hidden_lookup(s))),
+    case("backfill_with_a_later_row_policy_on_a_lookup", ONE_SERVER, |s| Box::pin(lookup_hidden_later(s))),
     case("backfill_that_depends_on_the_writers_time_zone", ONE_SERVER, |s| Box::pin(writers_zone(s))),
     case("backfill_that_ignores_the_writers_time_zone", ONE_SERVER, |s| Box::pin(own_zone(s))),
 ];
@@ -39,31 +40,35 @@ async fn distinct_rows(s: &mut Stage) -> Result<()> {
     stops_with(&status, if status["phase"] == "Completed" { "Failed" } else { "Blocked" }, "Deduplication")
 }
 
+const JOINED: &str = "SELECT s.owner AS owner, count() AS views FROM {table}_raw AS e \
+                      JOIN {table}_sites AS s ON e.site = s.site GROUP BY owner";
+const FILTERED: &str = "SELECT site % 2 AS owner, count() AS views FROM {table}_raw \
+                        WHERE site IN (SELECT site FROM {table}_sites) GROUP BY owner";
+const TOTALS: Table =
+    Table { columns: "owner UInt64, views UInt64", engine: "SummingMergeTree", keys: "ORDER BY owner" };
+const SOURCE: Table = Table { columns: "id UInt64, site UInt64", engine: "MergeTree", keys: "ORDER BY site" };
+
+async fn create_lookup(trial: &Trial<'_>, query: &str) -> Result<()> {
+    trial.create_rollup(TOTALS, SOURCE).await?;
+    trial.create_beside("_sites", Table { columns: "site UInt64, owner UInt64", ..SOURCE }).await?;
+    let engine = format!("Merge('{{db}}', '^{}_sites$')", trial.target);
+    trial.sql(&format!("CREATE TABLE {{table}}_all AS {{table}}_sites ENGINE = {engine}")).await?;
+    trial.sql("INSERT INTO {table}_sites SELECT number, number % 2 FROM numbers(8)").await?;
+    trial.sql("INSERT INTO {table}_raw SELECT number, number % 10 FROM numbers(1000)").await?;
+    trial.create_views("", &[query]).await
+}
+
 /// The target is new, so no comparison with it can show the missing rows.
 // proves: Y-1, Y-12
 async fn hidden_lookup(s: &mut Stage) -> Result<()> {
-    const JOINED: &str = "SELECT s.owner AS owner, count() AS views FROM {table}_raw AS e \
-                          JOIN {table}_sites AS s ON e.site = s.site GROUP BY owner";
-    const FILTERED: &str = "SELECT site % 2 AS owner, count() AS views FROM {table}_raw \
-                            WHERE site IN (SELECT site FROM {table}_sites) GROUP BY owner";
-    const TOTALS: Table =
-        Table { columns: "owner UInt64, views UInt64", engine: "SummingMergeTree", keys: "ORDER BY owner" };
-    const SOURCE: Table =
-        Table { columns: "id UInt64, site UInt64", engine: "MergeTree", keys: "ORDER BY site" };
     s.allow_rebuilds(|_| {}).await?;
     let merged = JOINED.replace("_sites", "_all");
     play_selected(
         s,
         [("joined", JOINED), ("filtered", FILTERED), ("merged", &merged)],
         async |trial, query| {
-            trial.create_rollup(TOTALS, SOURCE).await?;
-            trial.create_beside("_sites", Table { columns: "site UInt64, owner UInt64", ..SOURCE }).await?;
-            let engine = format!("Merge('{{db}}', '^{}_sites$')", trial.target);
-            trial.sql(&format!("CREATE TABLE {{table}}_all AS {{table}}_sites ENGINE = {engine}")).await?;
-            trial.sql("INSERT INTO {table}_sites SELECT number, number % 2 FROM numbers(8)").await?;
-            trial.sql("INSERT INTO {table}_raw SELECT number, number % 10 FROM numbers(1000)").await?;
+            create_lookup(trial, query).await?;
             trial.sql(&format!("CREATE ROW POLICY half ON {{table}}_sites USING site < 4 TO {USER}")).await?;
-            trial.create_views("", &[query]).await?;
             trial.start_with_only(json!({"backfill": {}})).await?;
             stops_with(&trial.outcome().await?, "Blocked", "row policy")?;
             trial.sql(&format!("CREATE ROW POLICY exempt ON {{table}}_sites USING 1 TO {USER}")).await?;
@@ -72,6 +77,23 @@ async fn hidden_lookup(s: &mut Stage) -> Result<()> {
         },
     )
     .await
+}
+
+/// The policy comes after the survey, and the user removes it once the status names it.
+// proves: Y-12
+async fn lookup_hidden_later(s: &mut Stage) -> Result<()> {
+    s.allow_rebuilds(|_| {}).await?;
+    let trial = &Trial::new(s, "later");
+    create_lookup(trial, JOINED).await?;
+    let held = trial.hold_chunk(1)?;
+    trial.start_with_only(json!({"backfill": {}, "maxChunkRows": 400})).await?;
+    trial.copied_until(&held).await?;
+    trial.sql(&format!("CREATE ROW POLICY half ON {{table}}_sites USING site < 4 TO {USER}")).await?;
+    held.release();
+    stops_with(&trial.outcome().await?, "Blocked", "row policy")?;
+    trial.sql("DROP ROW POLICY half ON {table}_sites").await?;
+    has_outcome(&trial.ending().await?, &["Succeeded"])?;
+    trial.has_rows(READ, JOINED).await
 }
 
 /// Starts a backfill of a new view that counts rows by this day. The view of `{table}_wanted` has seen every insert.

@@ -15,6 +15,7 @@ use crate::case::{Case, case};
 use crate::shapes::{ONE_SERVER, UNEVEN};
 use crate::stage::Stage;
 use publication_e2e::Result;
+use publication_e2e::proxy::{Fault, Hook, Installed, Rule};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use rollups::{ROLLUPS, Rollup, SOURCE, page_views};
@@ -57,6 +58,23 @@ impl Trial<'_> {
     async fn create_rollup(&self, table: Table<'_>, source: Table<'_>) -> Result<()> {
         self.create(table, table).await?;
         self.create_beside("_raw", source).await
+    }
+
+    /// Filters the table with this suffix while the INSERT of the first slice runs, and while its checksum does.
+    fn hide_from_a_chunk(&self, suffix: &str, visible: &'static str) -> Result<Installed> {
+        let client = self.stage.env.cluster.member(0)?.client();
+        let table = format!("{}.{}{suffix}", self.stage.database, self.target);
+        let hook = Hook::new(move |statement| {
+            let (client, policy) =
+                (client.clone(), format!("ROW POLICY during_{:?} ON {table}", statement.kind));
+            async move {
+                client.sql(&format!("CREATE {policy} USING {visible} TO {}", super::bed::USER)).await?;
+                Ok(async move { client.sql(&format!("DROP {policy}")).await.map(drop) })
+            }
+        });
+        self.stage.env.rule(
+            Rule::new(Fault::Around(hook)).containing(&self.target).containing("startsWith(_part").times(2),
+        )
     }
 
     /// Views from these queries into the table with this suffix.

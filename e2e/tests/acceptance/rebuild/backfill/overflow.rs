@@ -15,7 +15,7 @@ struct Total {
 
 const COUNT: Total = Total { engine: "MergeTree", data_type: "UInt8", value: "count()", accept: &[] };
 const SUMMED: Total = Total { engine: "SummingMergeTree", data_type: "UInt64", ..COUNT };
-const TOTALS: [(&str, Total); 6] = [
+const TOTALS: [(&str, Total); 8] = [
     ("column", COUNT),
     (
         "distinct",
@@ -35,6 +35,8 @@ const TOTALS: [(&str, Total); 6] = [
         },
     ),
     ("function", Total { value: "toUInt32(toUInt8(count()))", ..SUMMED }),
+    ("or_default", Total { value: "toUInt8OrDefault(count())", ..SUMMED }),
+    ("with_overflow", Total { value: "sumWithOverflow(toUInt8(1))", accept: &["OtherBatches"], ..COUNT }),
     ("cast", Total { value: "sum(toNullable(1))::UInt8", ..SUMMED }),
 ];
 
@@ -44,28 +46,61 @@ pub async fn narrow_totals(s: &mut Stage) -> Result<()> {
     play_selected(s, TOTALS, async |trial, total| play(trial, &total).await).await
 }
 
+struct Sum {
+    column: &'static str,
+    value: &'static str,
+    /// The source has two partitions of 200 rows.
+    chunk_rows: u64,
+    /// Without one, the backfill must fail.
+    merged: Option<&'static str>,
+}
+
+const CHUNKS: Sum = Sum { column: "views UInt8", value: "count() AS views", chunk_rows: 200, merged: None };
+const MAP: Sum = Sum {
+    column: "byMap Nested(hour UInt8, views UInt8)",
+    value: "[200] AS `byMap.hour`, [1] AS `byMap.views`",
+    ..CHUNKS
+};
+const SUMS: [(&str, Sum); 9] = [
+    ("one_chunk", Sum { chunk_rows: 1000, ..CHUNKS }),
+    ("two_chunks", CHUNKS),
+    ("ungrouped", Sum { value: "1 AS views", ..CHUNKS }),
+    ("signed", Sum { value: "sum(toInt8(1)) AS views", ..CHUNKS }),
+    ("decimal", Sum { column: "views Decimal(9, 2)", value: "toDecimal32(60000, 2) AS views", ..CHUNKS }),
+    ("map", MAP),
+    ("full", Sum { value: "countIf(id < 255) AS views", merged: Some("255"), ..CHUNKS }),
+    (
+        "subtracted",
+        Sum { value: "sum(if(id < 200, id % 2, -(id < 260))) AS views", merged: Some("40"), ..CHUNKS },
+    ),
+    (
+        "fitting_map",
+        Sum {
+            value: "[200 + id % 2] AS `byMap.hour`, [1] AS `byMap.views`",
+            merged: Some("[200, 201], [200, 200]"),
+            ..MAP
+        },
+    ),
+];
+
 // proves: Y-12
 pub async fn narrow_sums(s: &mut Stage) -> Result<()> {
     s.allow_rebuilds(|_| {}).await?;
-    let inputs =
-        [("wrapped", ("count()", None)), ("subtracted", ("sum(if(id < 200, 1, -(id % 2)))", Some("100")))];
-    play_selected(s, inputs, async |trial, (value, sum)| summed(trial, value, sum).await).await
+    play_selected(s, SUMS, async |trial, sum| summed(trial, &sum).await).await
 }
 
-/// The view is new, so no history shows a wrapped sum. If it must give a sum, the negative amounts get a chunk of their own.
-async fn summed(trial: &Trial<'_>, value: &str, sum: Option<&str>) -> Result<()> {
-    let table =
-        Table { columns: "site UInt8, views UInt8", engine: "SummingMergeTree", keys: "ORDER BY site" };
+/// The view is new, so no history shows a wrapped sum.
+async fn summed(trial: &Trial<'_>, sum: &Sum) -> Result<()> {
+    let columns = format!("site UInt8, {}", sum.column);
+    let table = Table { columns: &columns, engine: "SummingMergeTree", keys: "ORDER BY site" };
     trial.create_rollup(table, Table { keys: "PARTITION BY intDiv(id, 200) ORDER BY id", ..SOURCE }).await?;
     trial.sql(&format!("INSERT INTO {{table}}_raw {}", page_views(0, 400))).await?;
-    trial.create_views("", &[&format!("SELECT {value} AS views FROM {{table}}_raw")]).await?;
-    trial
-        .start_with_only(json!({"backfill": {}, "maxChunkRows": if sum.is_some() { 200 } else { 1000 }}))
-        .await?;
+    trial.create_views("", &[&format!("SELECT {} FROM {{table}}_raw", sum.value)]).await?;
+    trial.start_with_only(json!({"backfill": {}, "maxChunkRows": sum.chunk_rows})).await?;
     let status = trial.outcome().await?;
-    let Some(sum) = sum else { return stops_with(&status, "Failed", "overflows") };
+    let Some(merged) = sum.merged else { return stops_with(&status, "Failed", "overflows") };
     has_outcome(&status, &["Succeeded"])?;
-    trial.has_rows("SELECT views FROM {table} FINAL", &format!("SELECT {sum}")).await
+    trial.has_rows("SELECT * EXCEPT site FROM {table} FINAL", &format!("SELECT {merged}")).await
 }
 
 /// The first 400 rows fit in any batch, and 800 fail the backfill. With 64 bits it succeeds.

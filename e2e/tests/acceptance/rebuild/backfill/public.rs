@@ -98,10 +98,15 @@ pub async fn passing_row_policy(s: &mut Stage) -> Result<()> {
     trial.caught_up().await?;
     trial.sql("CREATE ROW POLICY half ON {table}_raw USING id % 2 TO rebuilder").await?;
     client.insert(400).await?;
-    goes_on_without_the_policy(&client).await
+    stops_with(&trial.outcome().await?, "Blocked", "row policy")?;
+    trial.sql("DROP ROW POLICY half ON {table}_raw").await?;
+    trial.change(json!({"cutover": "Automatic"})).await?;
+    has_outcome(&trial.ending().await?, &["Succeeded"])?;
+    client.judge().await
 }
 
-/// After a lightweight DELETE, the row count of a part does not say how many rows a chunk must read.
+/// After a lightweight DELETE, the row count of a part does not say how many rows a chunk must read. The policy
+/// exists only while the INSERT of the first chunk or its checksum runs.
 // proves: Y-12
 pub async fn row_policy_on_masked_parts(s: &mut Stage) -> Result<()> {
     s.allow_rebuilds(|_| {}).await?;
@@ -111,20 +116,10 @@ pub async fn row_policy_on_masked_parts(s: &mut Stage) -> Result<()> {
         trial.sql(&format!("OPTIMIZE TABLE {table} FINAL")).await?;
         trial.sql(&format!("DELETE FROM {table} WHERE id < 10")).await?;
     }
-    let held = trial.hold_chunk(1)?;
+    let policy = trial.hide_from_a_chunk("_raw", "id % 2")?;
     trial.start_with_only(json!({"backfill": {}, "accept": ["LostHistory"], "maxChunkRows": 150})).await?;
-    trial.copied_until(&held).await?;
-    trial.sql("CREATE ROW POLICY half ON {table}_raw USING id % 2 TO rebuilder").await?;
-    held.release();
-    goes_on_without_the_policy(&client).await
-}
-
-async fn goes_on_without_the_policy(client: &Client<'_>) -> Result<()> {
-    let trial = client.trial;
-    stops_with(&trial.outcome().await?, "Blocked", "row policy")?;
-    trial.sql("DROP ROW POLICY half ON {table}_raw").await?;
-    trial.change(json!({"cutover": "Automatic"})).await?;
     has_outcome(&trial.ending().await?, &["Succeeded"])?;
+    expect("the statements under the policy", &policy.hits(), &2)?;
     client.judge().await
 }
 

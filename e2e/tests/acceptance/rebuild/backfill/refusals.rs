@@ -113,6 +113,14 @@ fn all() -> Vec<(&'static str, Refusal)> {
                 ..grouped("uniq(visitor) AS views, sum(rand()) AS traffic", "", "refused for 3 reasons")
             },
         ),
+        (
+            "with_the_trial",
+            grouped(
+                "uniq(visitor) AS views, sum(length(_partition_id)) AS traffic",
+                "",
+                "refused for 2 reasons",
+            ),
+        ),
         ("unknown_partition", Refusal { kept: &["2026-01"], ..view(ROWS, "has no partition 2026-01") }),
         ("twice", view(&format!("{ROWS} WHERE id IN (SELECT max(id) FROM {{table}}_raw)"), "twice")),
         (

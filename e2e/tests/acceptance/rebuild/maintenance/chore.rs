@@ -1,6 +1,6 @@
 //! The everyday statements of an administrator.
 
-use super::tables::{Definition, Engine, Tables, Variant};
+use super::tables::{Definition, Engine, Shape, Tables, Variant};
 use crate::rebuild::bed::USER;
 use crate::rebuild::trial::Trial;
 use crate::stage::SOON;
@@ -94,7 +94,11 @@ impl Chore {
         // No view follows such a change, so the backfill may have the rows from before it or from after it.
         let has_two_results = !tables.has_compared_source()
             && (self.removes_ids() || matches!(self.verb, Update | LightweightUpdate));
+        // The rebalance rightly fails if a key has lost a cancelling row, or has it after a later state.
+        let breaks_keys = tables.shape == Shape::SplitKey
+            && (self.removes_ids() || matches!(self.verb, ReattachPart | ReattachPartition));
         is_compared
+            && !breaks_keys
             && !has_two_results
             && match self.verb {
                 LightweightUpdate | DeleteByPatch => {

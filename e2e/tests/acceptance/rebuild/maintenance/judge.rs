@@ -42,6 +42,10 @@ pub async fn wanted_rows(trial: &Trial<'_>, tables: &Tables) -> Result<Vec<Strin
             Variant::Rebalance if old == Engine::Replacing => Rows::of("{table}_all").through(|rows| {
                 format!("{} ORDER BY _shard_num = {shard} + 1 DESC LIMIT 1 BY id", own(rows))
             }),
+            Variant::Rebalance if tables.shape == Shape::SplitKey => Rows {
+                stored: format!("({})", own("{table}_all")),
+                merged: format!("({} AND sign = 1 ORDER BY revision DESC LIMIT 1 BY id)", own("{table}_all")),
+            },
             Variant::Rebalance => Rows::of("{table}_all").through(own),
         };
         let first_member = wanted.len();

@@ -4,11 +4,10 @@ use super::chore::{Chore, Verb};
 use super::judge::{has_ids, serves, wanted_rows};
 use super::sabotage::Saboteur;
 use super::scenario::{Build, Moment, Scenario};
-use super::tables::Shape;
 use super::writer::Writer;
 use crate::rebuild::PAUSED;
 use crate::rebuild::bed::LONG;
-use crate::rebuild::trial::{Trial, error_names, has_outcome, is_of_test_build, same_rows};
+use crate::rebuild::trial::{Trial, has_outcome, is_of_test_build};
 use crate::stage::expect;
 use publication_e2e::error::Context;
 use publication_e2e::proxy::{Fault, Installed, Rule, StatementKind};
@@ -25,9 +24,6 @@ pub async fn play(trial: &Trial<'_>, scenario: &Scenario) -> Result<()> {
     let writer = Writer::new(trial, &scenario.tables);
     scenario.tables.create(trial, &writer.first_inserts()).await?;
     let run = Run { trial, scenario, writer, saboteur: OnceCell::new() };
-    if scenario.tables.shape == Shape::SplitKey {
-        return run.until_it_refuses().await;
-    }
     let never_switches = scenario.sabotage.is_some_and(|it| it.chunks.is_none());
     let status = tokio::select! {
         Err(error) = run.writer.run(scenario.seed, scenario.busy_months) => Err(error),
@@ -108,20 +104,6 @@ impl Run<'_> {
         trial.ends_as(&target).await?;
         has_ids(&wanted_rows(trial, &self.scenario.tables).await?, ids)?;
         Ok(status)
-    }
-
-    /// Nothing changes the table meanwhile, so the key stays on two shards.
-    async fn until_it_refuses(&self) -> Result<()> {
-        let (trial, tables) = (self.trial, &self.scenario.tables);
-        let target = trial.definitions(&trial.target).await?;
-        let before = wanted_rows(trial, tables).await?;
-        // The cutover is manual, so the failure comes before any pause.
-        self.start().await?;
-        let status = trial.ending().await?;
-        has_outcome(&status, &["Failed"])?;
-        expect(&format!("a query for the keys in {status}"), &error_names(&status, "SELECT"), &true)?;
-        trial.ends_as(&target).await?;
-        same_rows(0, wanted_rows(trial, tables).await?.concat().lines(), before.concat().lines())
     }
 
     async fn start(&self) -> Result<()> {

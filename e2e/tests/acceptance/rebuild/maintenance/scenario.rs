@@ -2,7 +2,7 @@
 
 use super::chore::{Chore, ON_THE_CANDIDATE, ON_THE_SOURCE, Verb};
 use super::sabotage::{Harm, Sabotage};
-use super::tables::{Engine, MONTHS, Shape, Tables, Variant};
+use super::tables::{Engine, MONTHS, Tables, Variant};
 use Moment::*;
 use publication_e2e::cluster::Lane;
 use rand::rngs::StdRng;
@@ -54,9 +54,8 @@ impl Scenario {
     pub fn generate(seed: u64, variant: Variant, build: Build, lane: Lane) -> Self {
         let random = &mut StdRng::seed_from_u64(seed * 3 + variant as u64);
         let tables = Tables::generate(seed, variant, random);
-        let sabotage = sabotage(seed, &tables, random).filter(|_| {
-            build == Build::Test && tables.shape != Shape::SplitKey && tables.has_compared_source()
-        });
+        let sabotage =
+            sabotage(seed, &tables, random).filter(|_| build == Build::Test && tables.has_compared_source());
         let count = random.random_range(2..=4);
         let moments = [BeforeTheStart, BeforeAChunk, AfterAChunk, Suspended, CaughtUp, BeforeThePause];
         let mut moments = Vec::from_iter(moments.choose_multiple(random, count).copied());

@@ -1,6 +1,6 @@
 //! A client that adds and updates rows, on each server in turn.
 
-use super::tables::{Engine, MONTHS, Tables, Variant};
+use super::tables::{Engine, MONTHS, Shape, Tables, Variant};
 use crate::rebuild::trial::Trial;
 use publication_e2e::{Error, Result};
 use rand::rngs::StdRng;
@@ -89,12 +89,13 @@ impl<'a> Writer<'a> {
         std::future::pending().await
     }
 
-    /// A rebalance refuses a Collapsing key with rows on two shards, and the first ids are all on the first shard.
+    /// The first ids are all on the first shard, so in a rebalance their updates may go to another.
     fn may_update(&self, id: u64) -> bool {
         let shards = self.trial.stage.env.cluster.shards().len() as u64;
         let is_misplaced =
             self.tables.variant == Variant::Rebalance && id < FIRST_IDS && !id.is_multiple_of(shards);
         !(is_misplaced && self.tables.old.engine == Engine::Collapsing)
+            || self.tables.shape == Shape::SplitKey
     }
 
     async fn insert(&self, number: u64, rows: &[(u64, u64, i8)]) -> Result<()> {

@@ -1,8 +1,10 @@
 //! Y-14: after a rebalance, each replica must have what a fresh insert of all rows would give it.
 
+mod contests;
 mod live;
 mod neighbours;
 mod refusals;
+mod sessions;
 
 use super::trial::{Table, Trial, has_outcome, is_selected, play_all, same_rows};
 use crate::case::{Case, case};
@@ -29,8 +31,9 @@ pub const CASES: &[Case] = &[
     case("rebalance_empties_a_shard", TWO_BY_ONE, |s| Box::pin(neighbours::empty_a_shard(s))),
     case("rebalance_before_a_backfill", TWO_BY_ONE, |s| Box::pin(neighbours::backfill_of_moved_keys(s))),
     case("rebalance_of_one_key_on_several_shards", THREE_SHARDS, |s| {
-        Box::pin(neighbours::one_key_on_several_shards(s))
+        Box::pin(contests::one_key_on_several_shards(s))
     }),
+    case("rebalance_of_updated_sessions", UNEVEN, |s| Box::pin(sessions::updated_on_their_new_shards(s))),
     case("rebalance_refusals", TWO_BY_ONE, |s| Box::pin(refusals::of_tables(s))),
     case("rebalance_after_other_weights_or_without_room", TWO_BY_ONE, |s| Box::pin(refusals::of_servers(s))),
     case("rebalance_operator_killed_at_every_step", TWO_BY_ONE, |s| {

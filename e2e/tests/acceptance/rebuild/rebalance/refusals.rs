@@ -30,7 +30,7 @@ const SAME_KEY: Refusal = Refusal {
 };
 const NULLABLE_KEY: Table =
     Table { keys: "ORDER BY (id, note) SETTINGS allow_nullable_key = 1", ..VERSIONED };
-const ALL: [(&str, Refusal); 13] = [
+const ALL: [(&str, Refusal); 14] = [
     ("unaccepted", Refusal { accept: &[], words: "MixedReads", ..USUAL }),
     ("elsewhere", Refusal { words: "has no access", ..USUAL }),
     ("other_local", Refusal { arguments: "main, {db}, other, id", words: "not over the target", ..USUAL }),
@@ -76,6 +76,21 @@ const ALL: [(&str, Refusal); 13] = [
             later: Some("INSERT INTO {table} (id, account) VALUES (-1499, -2147483640)"),
             accept: &["MixedReads", "Deduplication"],
             words: "does not fit the type of account",
+            ..USUAL
+        },
+    ),
+    (
+        "overflowing_map",
+        Refusal {
+            table: Table {
+                columns: "id Int64, amount Decimal(9, 2), region String, at DateTime, version UInt64, note Nullable(String), \
+                          `byMap.hour` Array(UInt8) MATERIALIZED [1], `byMap.hits` Array(UInt8) MATERIALIZED [200]",
+                engine: "SummingMergeTree",
+                keys: "ORDER BY id",
+            },
+            later: Some("INSERT INTO {table} (id, amount) VALUES (-1499, 1)"),
+            accept: &["MixedReads", "Deduplication"],
+            words: "byMap.hits",
             ..USUAL
         },
     ),

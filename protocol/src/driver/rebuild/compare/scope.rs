@@ -6,7 +6,8 @@ use crate::driver::rebuild::port::{Comparison, Keys, Merging, Reading, RebuildPo
 use crate::driver::rebuild::reader::Reader;
 use crate::observation::parts::{Ends, Part, Parts};
 use crate::observation::rebuild::Both;
-use crate::rebuild::chunk::Size;
+use crate::rebuild::chunk::{ByShard, Size};
+use crate::rebuild::sources::moving;
 use crate::record::rebuild::Rebuild;
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::finding::Finding;
@@ -103,7 +104,11 @@ impl Shown {
             let (group, Both { old, new }) =
                 (&step.run.record.groups[at], step.copiers[at].tables.map(|it| &it.parts));
             let ends: Ends = match only {
-                Some(id) => [(id.to_owned(), group.watermark(id).end)].into(),
+                Some(id) => {
+                    let keys =
+                        [id.to_owned()].into_iter().chain(step.method.pass.earlier().map(|_| moving(id)));
+                    keys.map(|key| (key.clone(), group.watermark(&key).end)).collect()
+                }
                 None => group.copied.iter().map(|(id, it)| (id.clone(), it.end)).collect(),
             };
             digest = digest.bytes(old.digest(only).bytes()).bytes(new.digest(only).bytes());
@@ -150,10 +155,10 @@ pub(super) async fn ask(
     batch: &[&Shown],
 ) -> Result<Vec<Reading>, Failure> {
     let Scope { group, partition, keys } = &batch[0].scope;
-    let mut copied: BTreeMap<u64, Ends> = BTreeMap::new();
+    let mut copied = ByShard::new();
     for shown in batch {
         for (copier, ends) in step.copiers[*group..].iter().zip(&shown.copied) {
-            copied.entry(step.method.shard_of(copier.server)).or_default().extend(ends.clone());
+            copied.entry(step.method.shard_of(&copier.server.uuid)).or_default().extend(ends.clone());
         }
     }
     let query = Merging {
@@ -183,7 +188,7 @@ pub(super) fn unseen_rows<P>(
                 table.name == copier.tables.new.name || part.min_block < group.watermark(&part.partition).end
             };
             for part in batch.iter().flat_map(|it| it.scope.parts(&table.parts)).filter(is_compared) {
-                match seen.get(&(&table.name.table, step.method.shard_of(copier.server), &part.name)) {
+                match seen.get(&(&table.name.table, step.method.shard_of(&copier.server.uuid), &part.name)) {
                     Some(rows) if *rows < part.rows => return Err(hidden_rows(&table.name)),
                     Some(_) => {}
                     None => unseen += part.rows,

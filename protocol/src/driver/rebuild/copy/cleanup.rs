@@ -70,7 +70,10 @@ impl Cleaner {
             }
             let group = &round.run.record.groups[at];
             if group.ledger.is_none()
-                && group.copied.iter().any(|(id, done)| done.end > 0 && !method.copies(id))
+                && group
+                    .copied
+                    .iter()
+                    .any(|(id, done)| done.end > 0 && method.of_partition(id).feed.is_some())
             {
                 self.correct(round.run, linked.clone(), "an upgrade of the operator", changes::void_all)?;
             }

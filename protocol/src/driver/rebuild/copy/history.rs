@@ -117,8 +117,7 @@ impl Comparison {
         copiers: &[Copier<'_>],
         pace: &mut Pace,
     ) -> Step<Vec<Tally>> {
-        let all_shards =
-            if self.reach == Reach::AllShards { across(run, copiers).await? } else { Vec::new() };
+        let all_shards = if self.reach == Reach::AllShards { across(run, copiers).await? } else { None };
         let mut found = Vec::new();
         for (at, copier) in copiers.iter().enumerate() {
             let (old, judged) = (&copier.tables.old.parts, self.judged.get(at));
@@ -127,10 +126,10 @@ impl Comparison {
             let new_rows = Size::of(ranges.iter().flat_map(|(id, range)| old.within(id, range))).rows;
             let effort = pace.effort(run.throttle().filter(|_| judged.is_none()));
             // The first query also reads this shard's sources, whose results may be on other shards.
-            if new_rows == 0 && (judged.is_some() || all_shards.is_empty()) {
+            if new_rows == 0 && (judged.is_some() || all_shards.is_none()) {
                 continue;
             }
-            let read = if all_shards.is_empty() { &copiers[at..=at] } else { copiers };
+            let read = if all_shards.is_none() { &copiers[at..=at] } else { copiers };
             let all_rows =
                 read.iter().map(|it| it.tables.old.parts.rows() + it.tables.new.parts.rows()).sum();
             let (reader, now_seconds) =
@@ -139,8 +138,8 @@ impl Comparison {
                 let ask = |across| {
                     reader.read(Question::Lost { ranges: ranges.clone(), keys, now_seconds, across }, effort)
                 };
-                let mut answer = ask(all_shards.get(at).cloned()).await;
-                if !all_shards.is_empty()
+                let mut answer = ask(all_shards.clone()).await;
+                if all_shards.is_some()
                     && answer
                         .as_ref()
                         .is_err_and(|it| it.error.is_among(&[ACCESS_DENIED, AUTHENTICATION_FAILED]))
@@ -157,8 +156,8 @@ impl Comparison {
     }
 }
 
-/// Prepares a query over all shards for each copier. There are none unless each shard has its own rows.
-async fn across(run: &Run<'_, impl RebuildPort>, copiers: &[Copier<'_>]) -> Step<Vec<Across>> {
+/// Prepares a query over all shards. There is none unless each shard has its own rows.
+async fn across(run: &Run<'_, impl RebuildPort>, copiers: &[Copier<'_>]) -> Step<Option<Across>> {
     let names = &run.record.names;
     let members = members(run.port, names).await?.members;
     let shards = BTreeMap::from_iter(members.iter().map(|it| (&it.server_uuid, u64::from(it.shard))));
@@ -166,15 +165,12 @@ async fn across(run: &Run<'_, impl RebuildPort>, copiers: &[Copier<'_>]) -> Step
     if BTreeSet::from_iter(&own) != BTreeSet::from_iter(shards.values())
         || BTreeSet::from_iter(&own).len() != copiers.len()
     {
-        return Ok(Vec::new());
+        return Ok(None);
     }
     // Such a query may read any replica.
     sync_all(run.port, &run.record, &Pair::all(names, &run.snapshot().await)?).await?;
     let ends = own.iter().zip(copiers).map(|(shard, it)| (*shard, it.tables.old.parts.ends.clone()));
-    Ok(own
-        .iter()
-        .map(|shard| Across { cluster: names.cluster.clone(), shard: *shard, ends: ends.clone().collect() })
-        .collect())
+    Ok(Some(Across { cluster: names.cluster.clone(), ends: ends.collect() }))
 }
 
 /// Whether a source has rows that the copy may have left for the pause.

@@ -8,7 +8,7 @@ use crate::driver::rebuild::port::{Effort, Keys, Question, RebuildPort};
 use crate::driver::rebuild::reader::Reader;
 use crate::driver::rebuild::stop::{Step, Stop};
 use crate::observation::parts::Ends;
-use crate::rebuild::chunk::{Chunk, border_below};
+use crate::rebuild::chunk::{ByShard, Chunk, border_below};
 use crate::rebuild::identity::Scan;
 use crate::record::rebuild::Group;
 use futures_util::future::join_all;
@@ -23,7 +23,7 @@ struct Search {
     group: usize,
     /// The uncopied rows. Each is compared with all rows below `ends`.
     rows: Chunk,
-    ends: Ends,
+    ends: ByShard,
     queries: Vec<Keys>,
     effort: Effort,
 }
@@ -51,7 +51,7 @@ pub(super) async fn scan(
         let has_rows = |below: &Ends| Chunk::all(group, below).parts(&copiers[at].source).next().is_some();
         // A scan compares new rows with the candidate, so it waits until all rows of the last scan are copied.
         if group.sliced.is_none() && !has_rows(&scanned(at, group)) && has_rows(&reach[at]) {
-            searches.push(Search::new(round, at, &reach[at]));
+            searches.push(Search::new(round, at, reach));
         }
     }
     // Across shards, shares cover the rows of every group. The first search runs them, so that its failure is seen first.
@@ -76,7 +76,8 @@ pub(super) async fn scan(
                 let is_same =
                     rows.is_intact(now, method.unit) && !now.mutating && now.mutations == source.mutations;
                 if is_same || !matches!(scan, Scan::Uncancelled { .. }) {
-                    return Err(Stop::Fail(scan.finding(method, &server.label)));
+                    let listing = round.run.port.listing(method, scan);
+                    return Err(Stop::Fail(scan.finding(method, &server.label, listing)));
                 }
             }
             Ok(None) => {
@@ -101,11 +102,21 @@ pub(super) fn queries(new_rows: Option<u64>, all_rows: u64, effort: Effort) -> V
 }
 
 impl Search {
-    fn new(round: &Round<'_, '_, impl RebuildPort>, at: usize, goal: &Ends) -> Self {
+    fn new(round: &Round<'_, '_, impl RebuildPort>, at: usize, goals: &[Ends]) -> Self {
         let (group, parts) = (&round.run.record.groups[at], round.copiers[at].parts());
-        let rows = Chunk::all(group, goal);
-        let mut ends: Ends = group.copied.iter().map(|(id, done)| (id.clone(), done.end)).collect();
-        ends.extend(rows.ranges.iter().map(|(id, range)| (id.clone(), range.end)));
+        let rows = Chunk::all(group, &goals[at]);
+        let reached = |at: usize| {
+            let group = &round.run.record.groups[at];
+            let mut ends: Ends = group.copied.iter().map(|(id, done)| (id.clone(), done.end)).collect();
+            ends.extend(Chunk::all(group, &goals[at]).ranges.into_iter().map(|(id, range)| (id, range.end)));
+            ends
+        };
+        // Above these blocks, a replica may have a later row of a key and lack an earlier one.
+        let ends = if round.method.variant.crosses_shards() {
+            round.by_shard(reached)
+        } else {
+            [(0, reached(at))].into()
+        };
         let has_begun = group.copied.values().any(|done| done.end > 0) || parts.new.rows() > 0;
         let all_rows = round.copiers[round.run.record.linked(at)].iter().map(|it| it.source.rows()).sum();
         let mut effort = round.pace.effort(round.run.throttle());

@@ -5,7 +5,9 @@ mod history;
 mod keys;
 mod merges;
 mod numbering;
+mod order;
 mod pace;
+mod policies;
 mod round;
 mod transfer;
 
@@ -14,7 +16,7 @@ use super::port::RebuildPort;
 use super::run::Run;
 use super::stop::Step;
 use crate::observation::parts::Ends;
-use crate::rebuild::chunk::{Across, Chunk, Size, border_below, left};
+use crate::rebuild::chunk::{ByShard, Chunk, Size, border_below, left};
 use crate::rebuild::method::Method;
 use crate::rebuild::tails::Tails;
 use crate::record::rebuild::{Group, Stage};
@@ -23,6 +25,7 @@ pub(super) use cleanup::is_comparable;
 use history::Comparison;
 use merges::Merges;
 use numbering::Numbering;
+use order::Waiting;
 use pace::Pace;
 use round::{Round, fetch_committed, wait_for_unanswered, without_mutations};
 
@@ -52,7 +55,7 @@ pub(super) enum RoundEnd {
 }
 
 impl CopyState {
-    /// Copies and proves one chunk in each group, and in a backfill one for each view.
+    /// Copies and proves one chunk in each group, for each view of a backfill or each pass of a rebalance.
     pub(super) async fn round(
         &mut self,
         run: &mut Run<'_, impl RebuildPort>,
@@ -80,10 +83,7 @@ impl CopyState {
             return Ok(RoundEnd::Behind);
         }
         let committed = goals.clone();
-        let tail_bytes = leave_the_tails(round, &self.tails, &mut goals);
-        if round.run.record.stage != Stage::Paused {
-            self.tail_bytes = tail_bytes;
-        }
+        let mut tail_bytes = leave_the_tails(round, &self.tails, &mut goals);
         let mut end = RoundEnd::CaughtUp;
         for method in method.each() {
             let mut sliced = round.run.record.groups.iter().filter_map(|group| group.sliced.as_ref());
@@ -92,14 +92,21 @@ impl CopyState {
                 continue;
             }
             round.method = method;
-            let mut goals = goals.clone();
-            goals.iter_mut().for_each(|goal| goal.retain(|id, _| method.copies(id)));
+            let [mut goals, committed] = [&goals, &committed].map(|all| of_method(method, all));
+            let waiting = Waiting::read(round).await?;
+            if waiting.void_overtaken(round, &mut self.cleaner)? {
+                return Ok(RoundEnd::Behind);
+            }
+            tail_bytes += waiting.hold_back(round, &mut goals);
             let scanned = keys::scan(round, &goals, &committed).await?;
             transfer::copy_and_prove(round, next_chunks(round, &scanned)).await?;
             show_progress(round.run, round.pace, copiers);
             if next_chunks(round, &goals).iter().any(Option::is_some) {
                 return Ok(RoundEnd::Behind);
             }
+        }
+        if round.run.record.stage != Stage::Paused {
+            self.tail_bytes = tail_bytes;
         }
         Ok(end)
     }
@@ -110,6 +117,12 @@ impl CopyState {
         self.history.forget_losses();
         self.tails.iter_mut().for_each(|tails| tails.overruns = 0);
     }
+}
+
+fn of_method(method: &Method, all: &[Ends]) -> Vec<Ends> {
+    let mut own = all.to_vec();
+    own.iter_mut().for_each(|ends| ends.retain(|id, _| method.copies(id)));
+    own
 }
 
 fn show_progress(run: &mut Run<'_, impl RebuildPort>, pace: &Pace, copiers: &[Copier<'_>]) {
@@ -150,23 +163,20 @@ fn next_chunks(round: &Round<'_, '_, impl RebuildPort>, goals: &[Ends]) -> Vec<O
     let next = |(at, group): (usize, &Group)| {
         let chunk = Chunk::next(group, &round.copiers[at].source, &goals[at], method.unit, limit);
         let chunk = chunk.filter(|_| !is_slicing || group.sliced.is_some())?;
-        Some(Chunk { rivals: rivals(round, goals, at, &chunk), ..chunk })
+        Some(Chunk {
+            rivals: method.prefers_placed_rows().then(|| rivals(round, goals, &chunk)),
+            shard: round.shard(at),
+            ..chunk
+        })
     };
     run.record.groups.iter().enumerate().map(next).collect()
 }
 
 /// Y-14: the parts that may reach the candidate before this chunk does, or together with it. A later row wins by itself.
-fn rivals(
-    round: &Round<'_, '_, impl RebuildPort>,
-    goals: &[Ends],
-    own: usize,
-    chunk: &Chunk,
-) -> Option<Across> {
-    let sharding = round.method.variant.rebalance().filter(|_| round.method.prefers_placed_rows())?;
-    let shard = |at: usize| round.method.shard_of(round.copiers[at].server);
-    let ends = round.run.record.groups.iter().zip(goals).enumerate().map(|(at, (group, goal))| {
-        let end = |id: &String| group.watermark(id).end.max(goal.get(id).copied().unwrap_or(0));
-        (shard(at), chunk.ranges.keys().map(|id| (id.clone(), end(id))).collect())
-    });
-    Some(Across { cluster: sharding.cluster.clone(), shard: shard(own), ends: ends.collect() })
+fn rivals(round: &Round<'_, '_, impl RebuildPort>, goals: &[Ends], chunk: &Chunk) -> ByShard {
+    round.by_shard(|at| {
+        let group = &round.run.record.groups[at];
+        let end = |id: &String| group.watermark(id).end.max(goals[at].get(id).copied().unwrap_or(0));
+        chunk.ranges.keys().map(|id| (id.clone(), end(id))).collect()
+    })
 }

@@ -11,7 +11,7 @@ use crate::driver::rebuild::run::Run;
 use crate::driver::rebuild::stop::{Step, Stop, waits};
 use crate::observation::parts::{Ends, Parts};
 use crate::observation::rebuild::{Server, TableSnapshot};
-use crate::rebuild::chunk::{Chunk, committed};
+use crate::rebuild::chunk::{ByShard, Chunk, committed};
 use crate::rebuild::method::Method;
 use crate::record::rebuild::{Open, Rebuild};
 use crate::types::finding::Finding;
@@ -39,6 +39,15 @@ pub(super) struct Round<'a, 'r, P> {
 impl<'a, P: RebuildPort> Round<'a, '_, P> {
     pub(super) fn reader(&self, group: usize) -> Reader<'a, P> {
         Reader { port: self.run.port, method: self.method, server: self.copiers[group].server }
+    }
+
+    pub(super) fn shard(&self, group: usize) -> u64 {
+        self.method.shard_of(&self.copiers[group].server.uuid)
+    }
+
+    /// Gives the blocks of each group to a query across shards.
+    pub(super) fn by_shard(&self, of_group: impl Fn(usize) -> Ends) -> ByShard {
+        (0..self.copiers.len()).map(|at| (self.shard(at), of_group(at))).collect()
     }
 
     /// Records a change for each of these groups, and gives the statements to send. The record keeps each of them until it

@@ -3,17 +3,18 @@
 //! The proof compares two checksums: one of the chunk, which is read beside the INSERT, and one of the parts that the INSERT has added.
 //! Between two MergeTree tables the comparison (Y-15) covers every row, so most of their chunks need no checksums.
 
+use super::policies::{check_lookups, has_seen_every_row};
 use super::round::Round;
 use crate::driver::rebuild::copier::Copier;
-use crate::driver::rebuild::failure::{Failure, hidden_rows, result_of};
+use crate::driver::rebuild::failure::{Failure, result_of};
 use crate::driver::rebuild::pair::sync;
 use crate::driver::rebuild::port::{Change, Effort, Question, RebuildPort, Tally};
 use crate::driver::rebuild::reader::Reader;
 use crate::driver::rebuild::stop::{Step, Stop};
-use crate::observation::parts::{Part, Parts};
+use crate::observation::parts::Parts;
 use crate::rebuild::changes::{is_candidate_intact, set_checkpoint};
 use crate::rebuild::chunk::{Chunk, Ranges, Size, scaled};
-use crate::rebuild::method::Method;
+use crate::rebuild::method::{Method, Pass};
 use crate::record::rebuild::{Group, Rebuild, Sum};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -42,6 +43,8 @@ struct Batch<'a> {
     transfers: Vec<&'a Transfer<'a>>,
     read: Vec<Tally>,
     stored: Vec<Tally>,
+    /// No row of the sources can have been hidden from the chunks.
+    is_complete: bool,
 }
 
 enum Verdict {
@@ -65,17 +68,15 @@ pub(super) async fn copy_and_prove(
         return Ok(());
     }
     for Transfer { group, chunk, effort, .. } in &transfers {
-        round.reader(*group).check_row_policy().await?;
         match round.reader(*group).zone_objection(chunk, *effort).await {
             Ok(objection) => objection.map_or(Ok(()), Err)?,
             Err(failure) => return Err(round.failed("the copy", *group, chunk, failure).await),
         }
     }
+    check_lookups(round.run.port, round.method).await?;
     let begun_ms = round.run.now_ms();
     let read = copy(round, &transfers).await?;
-    for Transfer { group, .. } in &transfers {
-        round.reader(*group).check_row_policy().await?;
-    }
+    check_lookups(round.run.port, round.method).await?;
     let bytes = prove(round, &transfers, &read).await?;
     round.pace.copied(bytes, begun_ms, round.run.now_ms());
     Ok(())
@@ -130,12 +131,8 @@ async fn prove(
                 Ok(read) => read,
                 Err(failure) => return Err(round.failed("the copy", it.group, &it.chunk, *failure).await),
             };
-            let fed: u64 = read.iter().filter(|row| row.of_hour().is_some()).map(|row| row.rows).sum();
-            if round.method.has_uncompared_source()
-                && fed < it.rows_at_least(round.method, &after[it.group].source)
-            {
-                return Err(hidden_rows(&round.method.mapping.old.name).into());
-            }
+            let (reader, now) = (round.reader(it.group), &after[it.group].source);
+            batch.is_complete &= has_seen_every_row(&reader, &it.chunk, it.source, now, read).await?;
             bytes = bytes.max(it.bytes(round.method, &round.run.record.groups[it.group], read));
             batch.read.extend(read.clone());
         }
@@ -143,9 +140,12 @@ async fn prove(
             let stored = stored.map_err(|it| round.pace.failed("the proof", after[at].server, it))?;
             batch.stored.extend(stored);
         }
-        let groups = &mut round.run.record.groups;
+        let groups = &round.run.record.groups;
         match batch.verdict(groups, round.method, &after) {
-            Verdict::Proved => batch.commit(groups, round.method, &after),
+            Verdict::Proved => {
+                check_narrow_sums(round, batch.groups.clone(), &after).await?;
+                batch.commit(&mut round.run.record.groups, round.method, &after);
+            }
             // The next round counts the loss of a later slice.
             Verdict::Overtaken => lost_slices += u32::from(batch.begins_slices(groups)),
             Verdict::Different { weight } if round.pace.mismatches + weight >= MISMATCHES_MAX => {
@@ -158,6 +158,25 @@ async fn prove(
     round.pace.lost_slices = if is_slicing { round.pace.lost_slices + lost_slices } else { 0 };
     round.pace.mismatches = if mismatch > 0 { round.pace.mismatches + mismatch } else { 0 };
     Ok(bytes)
+}
+
+/// Y-12: fails the backfill if a merge would wrap a sum. The new parts have not merged yet, and the older sums have passed this check.
+async fn check_narrow_sums(
+    round: &mut Round<'_, '_, impl RebuildPort>,
+    groups: Range<usize>,
+    after: &[Copier<'_>],
+) -> Step<()> {
+    let Some(feed) = round.method.feed.as_ref().filter(|it| !it.narrow_sums.is_empty()) else {
+        return Ok(());
+    };
+    for at in groups {
+        let question = Question::Wrapping(round.run.record.groups[at].unproved(after[at].parts().new));
+        let found = round.reader(at).read(question, round.pace.effort(None)).await;
+        if !found.map_err(|it| round.pace.failed("the proof", after[at].server, it))?.is_empty() {
+            return Err(Stop::Fail(feed.overflow()));
+        }
+    }
+    Ok(())
 }
 
 /// The first chunk is always checked, and so is each one after a setback. So a value that cannot be copied fails the rebuild early.
@@ -201,31 +220,15 @@ impl<'a> Transfer<'a> {
         Self { group, source, chunk, effort: round.pace.effort(rate) }
     }
 
-    /// Estimates the bytes that the copy has read. The rows that a view gives say nothing about that.
+    /// Estimates the bytes that the copy has read. The rows that a view or one pass gives say nothing about that.
     fn bytes(&self, method: &Method, group: &Group, read: &[Tally]) -> u64 {
-        let rows = if method.feed.is_some() || read.is_empty() {
+        let rows = if method.feed.is_some() || method.pass != Pass::All || read.is_empty() {
             self.chunk.new_rows(group, self.source)
         } else {
             total(read).rows
         };
         let size = Size::of(self.chunk.parts(self.source));
         scaled(size.bytes, rows, size.rows)
-    }
-
-    /// Counts the rows of the parts that the chunk has read in full, and that were there before and after it.
-    fn rows_at_least(&self, method: &Method, now: &Parts) -> u64 {
-        let is_certain = |part: &&Part| {
-            let range = &self.chunk.ranges[&part.partition];
-            (method.mirrors() || !(part.spans(range.start) || part.spans(range.end)))
-                && !part.is_masked
-                && !now.patches.contains_key(&part.partition)
-                && now.of(&part.partition).contains(part)
-        };
-        match &self.chunk.slice {
-            Some(slice) if is_certain(&&slice.part) => slice.offsets.end - slice.offsets.start,
-            Some(_) => 0,
-            None => Size::of(self.chunk.parts(self.source).filter(is_certain)).rows,
-        }
     }
 
     /// With rivals, the parts of the other shards may have changed.
@@ -240,7 +243,7 @@ impl<'a> Batch<'a> {
     fn all(record: &Rebuild, transfers: &'a [Transfer<'a>]) -> Vec<Self> {
         let batch = |groups: Range<usize>| {
             let transfers = transfers.iter().filter(|it| groups.contains(&it.group)).collect();
-            Self { groups, transfers, read: Vec::new(), stored: Vec::new() }
+            Self { groups, transfers, read: Vec::new(), stored: Vec::new(), is_complete: true }
         };
         record.all_linked().into_iter().map(batch).filter(|it| !it.transfers.is_empty()).collect()
     }
@@ -248,7 +251,10 @@ impl<'a> Batch<'a> {
     fn verdict(&self, groups: &[Group], method: &Method, after: &[Copier<'_>]) -> Verdict {
         let has_its_rows = |it: &&Transfer<'_>| it.chunk.is_intact(&after[it.group].source, method.unit);
         let is_intact = |at: usize| is_candidate_intact(&groups[at], method, after[at].parts().new);
-        if !(self.transfers.iter().all(has_its_rows) && self.groups.clone().all(is_intact)) {
+        if !(self.is_complete
+            && self.transfers.iter().all(has_its_rows)
+            && self.groups.clone().all(is_intact))
+        {
             Verdict::Overtaken
         } else if total(&self.read) == total(&self.stored) {
             Verdict::Proved
@@ -304,6 +310,6 @@ impl<'a> Batch<'a> {
 }
 
 fn total(answers: &[Tally]) -> Sum {
-    let checksums = answers.iter().filter(|it| it.of_hour().is_none());
+    let checksums = answers.iter().filter(|it| it.partition.is_empty());
     checksums.fold(Sum::default(), |sum, it| sum.plus(Sum { rows: it.rows, hash: it.hash }))
 }

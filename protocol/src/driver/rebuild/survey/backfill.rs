@@ -94,6 +94,7 @@ fn route(
 pub(super) async fn extend(
     scene: &Scene<'_, impl RebuildPort>,
     writers: &Writers<'_>,
+    lookups: &[TableName],
     described: &mut Description,
     method: &mut Method,
     refusals: &mut Vec<Finding>,
@@ -106,6 +107,7 @@ pub(super) async fn extend(
         kept: &request.variant.backfill().cloned().unwrap_or_default(),
         aggregates: &described.aggregates,
         accepted: &request.accepted,
+        lookups,
         refusals: Vec::new(),
     };
     let (mut views, mut distributed) = (Vec::new(), described.others.iter().skip(routes.len()));

@@ -110,7 +110,8 @@ pub(super) async fn survey(
     let size = Size::of(sources.iter().flat_map(|it| &it.list));
     view.bytes = size.bytes;
 
-    let mut described = describe(&scene).await?;
+    let lookups = backfill::lookups(&scene).await?;
+    let mut described = describe(&scene, &lookups).await?;
     let method = Method::of(first.tables, &described.structures, request.terms());
     let mapping = method.as_ref().ok().map(|it| &it.mapping);
     let writers = Writers::read(&scene, logs, &described.profiles, mapping).await?;
@@ -119,15 +120,16 @@ pub(super) async fn survey(
     let mut method = method?;
     if request.definition.is_some() {
         view.changes = definition::changes(request, first.tables)?;
-        definition::check_ttl(request, &method.mapping)?;
+        refusals.extend(definition::check_ttl(request, &method.mapping).err());
     }
-    let of_distributed = definition::check_distributed(&scene)?;
+    let of_distributed = or_refusal(definition::check_distributed(&scene), &mut refusals);
     let too_large_to_drop = described.storage.values().find_map(Storage::drop_warning);
     let variant = match &scene.variant {
         Variant::Plain => Variant::Plain,
         Variant::Backfill(backfill) => {
             let shardings =
-                backfill::extend(&scene, &writers, &mut described, &mut method, &mut refusals).await?;
+                backfill::extend(&scene, &writers, &lookups, &mut described, &mut method, &mut refusals)
+                    .await?;
             Variant::Backfill(Backfilling { shardings, ..backfill.clone() })
         }
         Variant::Rebalance(distributed) => {
@@ -178,7 +180,7 @@ async fn refuse(reader: &Reader<'_, impl RebuildPort>, mut refusals: Vec<Finding
     }
     refusals.retain(|it| it.severity == Severity::Block);
     // Otherwise the trial would find these later, with a message of its own.
-    refusals.extend(backfill::unsteady_functions(reader).await.unwrap_or_default());
+    refusals.extend(trial::refusals_of_views(reader).await.unwrap_or_default());
     all_at_once(refusals)
 }
 
@@ -212,10 +214,13 @@ async fn read_scene<'a, P: RebuildPort>(
 
 /// Besides both tables, it describes the sources of the views, their Distributed tables and what they look up, or else a rebalance's
 /// Distributed table.
-async fn describe(scene: &Scene<'_, impl RebuildPort>) -> Result<Description, Finding> {
+async fn describe(
+    scene: &Scene<'_, impl RebuildPort>,
+    lookups: &[TableName],
+) -> Result<Description, Finding> {
     let mut others = Vec::from_iter(scene.variant.routes().iter().map(|it| it.source.clone()));
     others.extend(scene.variant.routes().iter().filter_map(|it| it.through.clone()));
-    others.extend(backfill::lookups(scene).await?);
+    others.extend_from_slice(lookups);
     others.extend(scene.variant.rebalance().cloned());
     scene.port.describe(&scene.request.names, &others).await
 }

@@ -97,7 +97,9 @@ async fn judge(
                 risks.extend((side.family == Family::Replacing).then_some(Risk::Deduplication));
                 let risks = Vec::from_iter(risks.iter().map(Risk::to_string)).join(",");
                 let caveat = match side.family {
-                    Family::Collapsing => ", and only if no key has rows on two shards",
+                    Family::Collapsing => {
+                        ", and only if its cancelling rows repeat the values of their states"
+                    }
                     _ if side.arbitrary_columns().is_some() => {
                         ", and only if the rows of a key agree in the columns that are not summed"
                     }

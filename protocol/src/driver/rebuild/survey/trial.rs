@@ -7,16 +7,15 @@ use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::{Comparison, Effort, Keys, Merging, Question, RebuildPort};
 use crate::driver::rebuild::reader::{NOT_DETERMINISTIC, Reader};
 use crate::driver::rebuild::request::Request;
-use crate::observation::parts::Ends;
 use crate::observation::rebuild::Table;
-use crate::rebuild::chunk::{Chunk, Ranges};
+use crate::rebuild::chunk::{ByShard, Chunk, Ranges};
 use crate::rebuild::identity::Scan;
 use crate::rebuild::mapping::invalid_expression;
 use crate::rebuild::method::Method;
 use crate::rebuild::{backfill, rebalance};
 use crate::record::rebuild::Variant;
 use crate::types::code::ErrorCode;
-use crate::types::finding::Finding;
+use crate::types::finding::{Finding, Severity};
 use crate::types::rule::Rule;
 use crate::types::server_error::QueryError;
 
@@ -44,7 +43,7 @@ pub(super) async fn try_everything(
 ) -> Result<(), Finding> {
     match &request.variant {
         Variant::Plain => {}
-        Variant::Backfill(_) => try_views(reader).await?,
+        Variant::Backfill(_) => backfill::all_at_once(refusals_of_views(reader).await?)?,
         Variant::Rebalance(distributed) => {
             try_sharding(reader, |why| rebalance::refused(distributed, why)).await?;
         }
@@ -61,19 +60,21 @@ pub(super) async fn try_everything(
 }
 
 /// Y-12: each view's query must run over a chunk, and give a row the same result at any time.
-async fn try_views(reader: &Reader<'_, impl RebuildPort>) -> Result<(), Finding> {
-    backfill::all_at_once(unsteady_functions(reader).await?)?;
+pub(super) async fn refusals_of_views(
+    reader: &Reader<'_, impl RebuildPort>,
+) -> Result<Vec<Finding>, Finding> {
+    let mut refusals = unsteady_functions(reader).await?;
     for (method, feed) in reader.method.feeds() {
         let own = Reader { method, ..*reader };
-        own.ask(Question::Source(Chunk::default()))
-            .await
-            .map_err(|it| unusable(&feed.view, own.server, it))?;
+        let answer = own.ask(Question::Source(Chunk::default())).await;
+        refusals.extend(answer.err().map(|it| unusable(&feed.view, own.server, it)));
         if method.variant.crosses_shards() {
-            try_sharding(&own, |why| backfill::refused(&feed.view, format!("its Distributed table {why}")))
-                .await?;
+            let refuse = |why: &str| backfill::refused(&feed.view, format!("its Distributed table {why}"));
+            refusals.extend(try_sharding(&own, refuse).await.err());
         }
     }
-    Ok(())
+    let transient = refusals.iter().find(|it| it.severity != Severity::Block).cloned();
+    transient.map_or(Ok(refusals), Err)
 }
 
 /// Y-13: the keys and totals of the target must be comparable with those of the candidate.
@@ -134,8 +135,12 @@ async fn try_expressions(reader: &Reader<'_, impl RebuildPort>, request: &Reques
 /// Runs the proof, the scans and the comparison.
 async fn try_queries(reader: &Reader<'_, impl RebuildPort>) -> Result<(), Finding> {
     let mut questions = vec![Question::Source(Chunk::default()), Question::Landed(Ranges::new())];
-    let of_no_rows =
-        |scan: Scan| Question::Scan { scan, ranges: Ranges::new(), ends: Ends::new(), keys: Keys::OfNewRows };
+    let of_no_rows = |scan: Scan| Question::Scan {
+        scan,
+        ranges: Ranges::new(),
+        ends: ByShard::new(),
+        keys: Keys::OfNewRows,
+    };
     questions.extend(reader.method.scans.iter().cloned().map(of_no_rows));
     for question in questions {
         let Err(error) = reader.ask(question).await else { continue };

@@ -1,0 +1,92 @@
+//! Y-14: a cancelling row must reach the candidate after its state, which may be on another shard. So the rows of a key that have
+//! to move are copied before those that stay.
+
+use super::cleanup::Cleaner;
+use super::round::Round;
+use crate::driver::rebuild::port::{Question, RebuildPort};
+use crate::driver::rebuild::stop::Step;
+use crate::observation::parts::Ends;
+use crate::rebuild::changes::{Partitions, void};
+use crate::rebuild::chunk::{Size, uncopied};
+use crate::rebuild::method::Pass;
+use crate::rebuild::sources::{MOVING, moving};
+use futures_util::future::join_all;
+
+/// For each group and partition, the first block with a row that has to wait for an uncopied row of another shard.
+pub(super) struct Waiting(Vec<Ends>);
+
+impl Waiting {
+    pub(super) async fn read(round: &mut Round<'_, '_, impl RebuildPort>) -> Step<Self> {
+        let (groups, partitions) = (&round.run.record.groups, open_partitions(round));
+        if partitions.is_empty() {
+            return Ok(Self(vec![Ends::new(); groups.len()]));
+        }
+        let moved = round.by_shard(|at| {
+            partitions.iter().map(|id| (id.clone(), groups[at].watermark(&moving(id)).end)).collect()
+        });
+        let (effort, readers) =
+            (round.pace.effort(None), Vec::from_iter((0..groups.len()).map(|at| round.reader(at))));
+        let answers =
+            join_all(readers.iter().map(|it| it.read(Question::Waiting { moved: moved.clone() }, effort)))
+                .await;
+        let mut all = Vec::new();
+        for (copier, answer) in round.copiers.iter().zip(answers) {
+            let found = answer.map_err(|it| round.pace.failed("the scan of the keys", copier.server, it))?;
+            all.push(found.into_iter().map(|it| (it.partition, it.hash)).collect());
+        }
+        Ok(Self(all))
+    }
+
+    /// Voids the partitions in which such a row is copied already. It is true if there were any.
+    pub(super) fn void_overtaken(
+        &self,
+        round: &mut Round<'_, '_, impl RebuildPort>,
+        cleaner: &mut Cleaner,
+    ) -> Step<bool> {
+        let mut overtaken = Partitions::new();
+        for (group, blocks) in round.run.record.groups.iter().zip(&self.0) {
+            overtaken.extend(blocks.keys().filter(|id| blocks[*id] < group.watermark(id).end).cloned());
+        }
+        if overtaken.is_empty() {
+            return Ok(false);
+        }
+        let cause = "a row that was inserted on the wrong shard";
+        cleaner
+            .correct(round.run, 0..self.0.len(), cause, |groups| void(groups, round.method, &overtaken))?;
+        Ok(true)
+    }
+
+    /// Lowers the goals of the second pass to the waiting rows. It gives the most bytes that this leaves for the pause in any group.
+    pub(super) fn hold_back(&self, round: &Round<'_, '_, impl RebuildPort>, goals: &mut [Ends]) -> u64 {
+        if round.method.pass.earlier().is_none() {
+            return 0;
+        }
+        let mut bytes = vec![0; goals.len()];
+        for (at, goal) in goals.iter_mut().enumerate() {
+            for (id, end) in goal {
+                // Only the first pass scans the keys, so the second one never gets ahead of it.
+                let moved = round.run.record.groups[at].watermark(&moving(id)).end;
+                let limit = self.0[at].get(id).map_or(moved, |block| moved.min(*block));
+                bytes[at] += Size::of(round.copiers[at].source.within(id, &(limit..*end)).iter()).bytes;
+                *end = limit.min(*end);
+            }
+        }
+        bytes.into_iter().max().unwrap_or(0)
+    }
+}
+
+/// The partitions that the first pass has not finished, and that the second one has begun or is about to.
+fn open_partitions(round: &Round<'_, '_, impl RebuildPort>) -> Partitions {
+    let groups = &round.run.record.groups;
+    // No other part is begun until the last slice is copied.
+    if groups.iter().any(|it| it.sliced.is_some()) {
+        return Partitions::new();
+    }
+    let unfinished =
+        groups.iter().zip(round.copiers).flat_map(|(group, it)| uncopied(group, &it.source).into_keys());
+    unfinished
+        .filter_map(|key| key.strip_prefix(MOVING))
+        .filter(|id| round.method.pass != Pass::Moving || groups.iter().any(|it| it.watermark(id).end > 0))
+        .map(str::to_owned)
+        .collect()
+}
