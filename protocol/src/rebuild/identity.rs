@@ -27,7 +27,7 @@ pub enum Scan {
     Joined { identity: Both<Vec<String>> },
     /// Such rows differ, and both have the highest version.
     Tied { identity: Both<Vec<String>>, version: String },
-    /// Y-14: the sums of such rows together exceed the type of one of these columns.
+    /// The sums of such rows together exceed the type of one of these columns.
     Overflows { identity: Both<Vec<String>>, sums: Vec<NarrowSum> },
     /// Y-14: the rows of a key on its right shard do not go on where those of one other shard have ended. A row that cancels a state
     /// of that shard must repeat these values.
@@ -46,6 +46,12 @@ pub enum Scan {
 }
 
 impl Scan {
+    /// There is none if the candidate has no narrow sum.
+    pub(super) fn of_narrow_sums(mapping: &Mapping, identity: Both<Vec<String>>) -> Option<Self> {
+        let sums = NarrowSum::all(&mapping.new, |it| mapping.on_old(&identifier(&it.name)));
+        (!sums.is_empty()).then_some(Self::Overflows { identity, sums })
+    }
+
     /// Why the rebuild fails if the scan finds rows. `listing` is a query for their keys.
     pub(crate) fn finding(&self, method: &Method, server: &str, listing: Option<String>) -> Finding {
         let mapping = &method.mapping;
@@ -55,7 +61,7 @@ impl Scan {
                 "a view gives different rows with the same key and version, and the order of their inserts is unknown; use a version that tells them apart, or {accept}"
             ),
             Self::Unchained { values, .. } => format!(
-                "a key's rows on its right shard do not continue those on another, so their order is unknown; DELETE it on all shards and insert its last state again{}",
+                "a key's rows on its right shard do not continue those on another, so their order is unknown; note its present state, DELETE the key on all shards, and insert that state with insert_deduplicate = 0{}",
                 if values.is_empty() { String::new() } else { format!(", or {accept} if cancelling rows have other values than their states") }
             ),
             Self::Joined { .. } if method.variant.crosses_shards() && mapping.new.family != Family::Replacing => format!(
@@ -77,7 +83,7 @@ impl Scan {
             Self::Joined { .. } => format!("some rows have the same sorting key; change the key, or {accept}"),
             Self::Tied { .. } => "different rows have the same key and version; add a version column that tells them apart".to_owned(),
             Self::Overflows { sums, .. } => format!(
-                "a key's sum over all shards does not fit the type of {}; widen that to 64 bits first",
+                "the sum of rows that would merge does not fit the type of {}; widen that to 64 bits first",
                 Vec::from_iter(sums.iter().map(|it| it.column.as_str())).join(", ")
             ),
             Self::Hidden { .. } => format!("the new is_deleted column would hide rows that the target shows; if that is meant, {accept}"),
@@ -153,6 +159,8 @@ impl<'a> Identities<'a> {
             scans.push(Scan::Joined { identity });
         } else if self.may_join() && new.family == Family::Replacing {
             scans.push(Scan::Tied { identity, version: self.of_new(new.version().map_or("0", |it| it)).old });
+        } else if self.may_join() {
+            scans.extend(Scan::of_narrow_sums(mapping, identity));
         }
         if !self.deduplicates && !mapping.is_same_argument(old.tombstone(), new.tombstone()) {
             scans.extend(new.tombstone().map(|it| Scan::Hidden { tombstone: mapping.on_old(it) }));

@@ -1,6 +1,5 @@
 //! Y-14: a rebalance sends each row to the shard that a Distributed table selects.
 
-use super::aggregates::NarrowSum;
 use super::criteria::Criteria;
 use super::expression::{bare, objection, reads};
 use super::identity::Scan;
@@ -163,10 +162,7 @@ impl Sharding {
             (Family::Plain, _) => {}
             (Family::Summing | Family::Aggregating, _) => {
                 method.criteria = Criteria::of(mapping, true, true);
-                let sums = NarrowSum::all(new, |it| mapping.on_old(&identifier(&it.name)));
-                if !sums.is_empty() {
-                    method.scans.push(Scan::Overflows { identity: identity.clone(), sums });
-                }
+                method.scans.extend(Scan::of_narrow_sums(mapping, identity.clone()));
                 if let Some(names) = new.arbitrary_columns().filter(|_| !deduplicates) {
                     let old = names.into_iter().map(|it| mapping.on_old(&identifier(it))).collect();
                     method.scans.push(Scan::Joined { identity: Both { old, ..identity } });

@@ -1,6 +1,6 @@
 //! Y-5: engines whose merges change rows. A twin of the target gets the same inserts, and is never rebuilt.
 
-use super::trial::{Table, Trial, has_outcome, play_all, stops_with};
+use super::trial::{Table, Trial, has_outcome, play_all, play_selected, stops_with};
 use crate::stage::{Stage, expect};
 use publication_e2e::Result;
 use publication_e2e::proxy::{Fault, Rule};
@@ -276,6 +276,33 @@ pub async fn joined_null_keys(s: &mut Stage) -> Result<()> {
     trial.caught_up().await?;
     trial.sql("INSERT INTO {table} VALUES (1, NULL, 2)").await?;
     stops_with(&trial.switch().await?, "Failed", "the same sorting key")
+}
+
+/// A rollup loses its hours, and the sum of a day needs more bits than those had.
+// proves: Y-11
+pub async fn joined_sums(s: &mut Stage) -> Result<()> {
+    s.allow_rebuilds(|_| {}).await?;
+    let inputs = [("narrow", ("day UInt8, hits UInt16", false)), ("wide", ("day UInt8, hits UInt32", true))];
+    play_selected(s, inputs, async |trial, (columns, fits)| {
+        let old = Table {
+            columns: "day UInt8, hour UInt8, hits UInt16",
+            engine: "SummingMergeTree",
+            keys: "ORDER BY (day, hour)",
+        };
+        trial.create(old, Table { columns, keys: "ORDER BY day", ..old }).await?;
+        trial.sql("INSERT INTO {table} VALUES (1, 1, 40000)").await?;
+        trial.start(json!({"accept": ["Deduplication"], "dropColumns": ["hour"]})).await?;
+        trial.caught_up().await?;
+        trial.sql("INSERT INTO {table} VALUES (1, 2, 40000)").await?;
+        let status = trial.switch().await?;
+        trial.has_rows("SELECT sum(hits) FROM {table} FINAL", "SELECT 80000").await?;
+        if fits {
+            has_outcome(&status, &["Succeeded"])
+        } else {
+            stops_with(&status, "Failed", "the type of hits")
+        }
+    })
+    .await
 }
 
 /// The sort of an INSERT is not stable for rows that are nearly in order, as those of a reordered key are.

@@ -61,6 +61,7 @@ const CASES: &[Case] = &[
     case("rebuild_with_foreign_block_numbers", ONE_SERVER, |s| Box::pin(engines::foreign_block_numbers(s))),
     case("rebuild_beside_an_earlier_merge", ONE_SERVER, |s| Box::pin(engines::earlier_merge(s))),
     case("rebuild_that_would_join_null_keys", ONE_SERVER, |s| Box::pin(engines::joined_null_keys(s))),
+    case("rebuild_that_joins_narrow_sums", ONE_SERVER, |s| Box::pin(engines::joined_sums(s))),
     case("rebuild_follows_a_replaced_part", 2, |s| Box::pin(faults::part_replaced_after_the_proof(s))),
     case("rebuild_keeps_the_later_row_of_a_chunk", ONE_SERVER, |s| Box::pin(engines::later_row(s))),
     case("rebuild_after_lightweight_deletes", ONE_SERVER, |s| Box::pin(engines::lightweight_deletes(s))),

@@ -88,7 +88,7 @@ impl Feed {
         let columns =
             BTreeSet::from_iter(self.splits.keys().chain(self.narrow_sums.iter().map(|it| &it.column)));
         let why = format!(
-            "a total overflows its type; use 64 bits in the view and in the new table (--definition) for the totals among: {}",
+            "a total overflows its type; use 64 bits, or a Decimal of 38 digits, in the view and in the new table (--definition) for the totals among: {}",
             Vec::from_iter(columns.into_iter().cloned()).join(", ")
         );
         refused(&self.view, why)

@@ -13,6 +13,11 @@ pub(super) const LAST_BLOCK: &str = "toUInt64(extract(_part, '_[0-9]+_([0-9]+)')
 /// A query that ends in this must test `_row_exists` in every table that it reads.
 pub(super) const WITH_DELETED_ROWS: &str = " SETTINGS apply_deleted_mask = 0";
 
+/// Orders the rows of a partition as they were inserted. It has 112 bits, because a server aggregates a number much faster than a tuple.
+pub(super) fn place() -> String {
+    format!("(bitShiftLeft(toUInt128({FIRST_BLOCK}), 48) + _part_offset)")
+}
+
 /// Y-8: the query that people run for the rows from these blocks on.
 pub(crate) fn late_rows(old: &TableName, first_blocks: &Ends) -> String {
     let each = first_blocks

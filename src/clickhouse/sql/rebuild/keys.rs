@@ -1,9 +1,9 @@
 //! Y-11: the SQL of the scans. Each groups rows by a key, and within that into *variants*, and looks for one group with a fault.
 
-use super::blocks::{FIRST_BLOCK, WITH_DELETED_ROWS, partitions, rows_of, within};
+use super::blocks::{FIRST_BLOCK, WITH_DELETED_ROWS, partitions, place, rows_of, within};
 use super::hashes::{new_hash, of_columns, old_hash};
 use super::rows::FOUND;
-use super::shards::{belongs_to, end_of_partition, everywhere, rank};
+use super::shards::{arrives_last, belongs_to, end_of_partition, everywhere};
 use crate::clickhouse::sql::table;
 use publication_protocol::unstable::rebuild::{
     Both, ByShard, Chunk, Keys, Method, NarrowSum, Ranges, Scan, Unit, Value,
@@ -51,7 +51,7 @@ fn faults(
             scan,
             Scan::Tied { .. } | Scan::Unchained { .. } | Scan::Uncancelled { .. } | Scan::Reordered { .. }
         );
-    let place = if reads_offsets { format!("({FIRST_BLOCK}, _part_offset)") } else { "0".to_owned() };
+    let place = if reads_offsets { place() } else { "0".to_owned() };
     let (undeleted, settings) = if reads_offsets && method.skips_deleted_rows {
         (" AND _row_exists", WITH_DELETED_ROWS)
     } else {
@@ -73,36 +73,31 @@ fn faults(
             format!("{} AND {tombstone} != 0", rows.new_rows)
         }
         Scan::Joined { identity } => faulty(&rows.of_target(ends, identity, "0"), "count()", "count() > 1"),
-        Scan::Tied { identity, version } => faulty(
-            &rows.of_target(
-                ends,
-                identity,
-                &format!("({}, {place}, {})", rank(method, version), old_hash(method)),
-            ),
-            "max(__value)",
-            &is_tied("__variant"),
-        ),
+        Scan::Tied { identity, version } => {
+            let rank = arrives_last(method).map_or(version.clone(), |last| format!("({version}, {last})"));
+            let value = format!("({rank}, {place}, {})", old_hash(method));
+            faulty(&rows.of_target(ends, identity, &value), "max(__value)", &is_tied("__variant"))
+        }
         Scan::Overflows { identity, sums } => {
             let each = || (1_usize..).zip(sums);
             let values = Vec::from_iter(sums.iter().map(|it| it.argument.as_str())).join(", ");
-            let of_a_shard = each().map(|(at, it)| format!("{}WithOverflow(__value.{at})", it.function));
+            let of_a_variant = each().map(|(at, it)| format!("{}WithOverflow(__value.{at})", it.function));
             faulty(
                 &rows.of_target(ends, identity, &format!("tuple({values})")),
-                &format!("tuple({})", Vec::from_iter(of_a_shard).join(", ")),
+                &format!("tuple({})", Vec::from_iter(of_a_variant).join(", ")),
                 &Vec::from_iter(each().map(|(at, it)| wraps(it, &format!("__variant.{at}")))).join(" OR "),
             )
         }
         Scan::Unchained { identity, sign, values } => {
             let (state, stays) = (of_columns(values), belongs_to(method, "_shard_num"));
             // A shard's first row may cancel a state, and its last row may leave one. The hash 0 stands for none.
-            let stays_cancels_leaves = "(min(__value).4, if(min(__value).2 < 0, min(__value).3, 0), if(max(__value).2 > 0, max(__value).3, 0))";
-            let (moving, staying) = ("min(__variant)", "max(__variant)");
+            let stays_cancels_leaves = "(any(__value.4), argMin(if(__value.2 < 0, __value.3, 0), __value.1), argMax(if(__value.2 > 0, __value.3, 0), __value.1))";
+            let is_chained = "countIf(NOT __variant.1) = 1 AND sumIf(__variant.2, NOT __variant.1) = 0 \
+                AND sumIf(__variant.3, NOT __variant.1) = sumIf(__variant.2, __variant.1)";
             faulty(
                 &rows.of_target(ends, identity, &format!("({place}, {sign}, {state}, {stays})")),
                 stays_cancels_leaves,
-                &format!(
-                    "count() > 1 AND NOT (count() = 2 AND {staying}.1 AND {moving}.2 = 0 AND {moving}.3 = {staying}.2)"
-                ),
+                &format!("count() > 1 AND NOT ({is_chained})"),
             )
         }
         Scan::Split { key, element } => faulty(
@@ -113,7 +108,7 @@ fn faults(
         Scan::Uncancelled { key, elements, sign, keeps_twins } => {
             let value = Value {
                 old: format!("({}, (1, {place}))", sign.old),
-                new: format!("({}, (0, (0, 0)))", sign.new),
+                new: format!("({}, (0, toUInt128(0)))", sign.new),
             };
             let last_state_and_balance = "(maxIf(__value.2, __value.1 > 0), sum(__value.1))";
             let several_stay =

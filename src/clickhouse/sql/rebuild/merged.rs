@@ -3,10 +3,10 @@
 //! Each table gives one row for each identity, with a hash of its values. The hashes of the target are added, and those of the
 //! candidate subtracted.
 
-use super::blocks::{FIRST_BLOCK, LAST_BLOCK, WITH_DELETED_ROWS, is_visible_with_final};
+use super::blocks::{FIRST_BLOCK, LAST_BLOCK, WITH_DELETED_ROWS, is_visible_with_final, place};
 use super::hashes::{bits, key_values, new_hash, old_hash};
 use super::rows::has_expired;
-use super::shards::{self, belongs_to, everywhere, watermark};
+use super::shards::{arrives_last, belongs_to, everywhere, watermark};
 use super::sums::{OldPartition, finalized, readings, stored_rows};
 use crate::clickhouse::sql::{Sql, hashable, identifier, literal, literals};
 use publication_protocol::unstable::rebuild::{
@@ -207,8 +207,13 @@ impl Rows<'_> {
         }
         // Of the rows with the highest version or sign, merges keep the one that was inserted last.
         let rank = new.version().or(new.sign()).map_or("0".to_owned(), |it| self.own(it));
-        let place = if self.was_final() { "0".to_owned() } else { format!("{FIRST_BLOCK}, _part_offset") };
-        let kept = format!("argMax({value}, ({}, {place}))", shards::rank(self.method, &rank));
+        let place = if self.was_final() { "0".to_owned() } else { place() };
+        let last = arrives_last(self.method).unwrap_or_else(|| "0".to_owned());
+        let kept = if new.version().is_some() {
+            format!("argMax({value}, ({rank}, {last}, {place}))")
+        } else {
+            format!("argMax({value}, bitShiftLeft(toUInt128(2 * ({rank} > 0) + {last}), 112) + {place})")
+        };
         if new.sign().is_some() { format!("if(sum({rank}) > 0, {kept}, {REMOVABLE})") } else { kept }
     }
 

@@ -45,13 +45,9 @@ pub(super) fn belongs_to(method: &Method, shard: impl Display) -> String {
     format!("({remainder} >= {starts}[{shard}] AND {remainder} < {starts}[{shard} + 1])")
 }
 
-/// Ranks the target's rows of one key on all shards. Of equal versions, the row on its right shard may win.
-pub(super) fn rank(method: &Method, version: &str) -> String {
-    if method.prefers_placed_rows() || method.pass != Pass::All {
-        format!("({version}, {})", belongs_to(method, "_shard_num"))
-    } else {
-        version.to_owned()
-    }
+/// Of the rows with one key and version on all shards, those for which this is 1 count as inserted last.
+pub(super) fn arrives_last(method: &Method) -> Option<String> {
+    (method.prefers_placed_rows() || method.pass != Pass::All).then(|| belongs_to(method, "_shard_num"))
 }
 
 /// The answer to `Question::Waiting` on this shard.

@@ -14,6 +14,7 @@ struct Contest {
     result: std::result::Result<&'static str, &'static str>,
 }
 
+const COLUMNS: &str = "id UInt64, state String, version UInt8, sign Int8";
 const DEDUPLICATING: &[&str] = &["MixedReads", "Deduplication"];
 const STATE: &str = "(3, 'x', 1, 1)";
 const UPDATE: &str = "(3, 'x', 1, -1), (3, 'b', 1, 1)";
@@ -103,12 +104,38 @@ pub async fn one_key_on_several_shards(s: &mut Stage) -> Result<()> {
     play_selected(s, CONTESTS, async |trial, contest| contend(trial, &contest).await).await
 }
 
-async fn contend(trial: &Trial<'_>, contest: &Contest) -> Result<()> {
-    let table = Table {
-        columns: "id UInt64, state String, version UInt8, sign Int8",
-        engine: contest.engine,
-        keys: "ORDER BY id",
+/// The state that the remedy inserts equals an earlier block, which a replicated table would skip.
+// proves: Y-14
+pub async fn remedied(s: &mut Stage) -> Result<()> {
+    s.allow_rebalances().await?;
+    let mut trial = Trial::new(s, "remedied");
+    let table = Table { columns: COLUMNS, engine: SIGNS.engine, keys: "ORDER BY id" };
+    trial.create(table, table).await?;
+    trial.distribute("", "id").await?;
+    trial.sql(&format!("INSERT INTO {{table}} VALUES {STATE}")).await?;
+    let insert = |more: &str| {
+        format!(
+            "INSERT INTO {{table}}_all SETTINGS distributed_foreground_insert = 1, {more} VALUES (3, 'b', 1, 1)"
+        )
     };
+    trial.sql(&insert("insert_deduplicate = 1")).await?;
+    let spec = trial.rebalance(&["MixedReads", "RepeatedInserts"]);
+    trial.start_with_only(spec.clone()).await?;
+    let setting = "insert_deduplicate = 0";
+    stops_with(&trial.outcome().await?, "Failed", setting)?;
+    trial.cancel().await?;
+
+    trial.sql_everywhere("DELETE FROM {table} WHERE id = 3").await?;
+    trial.sql(&insert(setting)).await?;
+    trial.candidate += "er";
+    trial.create_beside("__pub_newer", table).await?;
+    trial.start_with_only(spec).await?;
+    has_outcome(&trial.outcome().await?, &["Succeeded"])?;
+    trial.has_rows("SELECT _shard_num, state FROM {table}_all", "SELECT 2, 'b'").await
+}
+
+async fn contend(trial: &Trial<'_>, contest: &Contest) -> Result<()> {
+    let table = Table { columns: COLUMNS, engine: contest.engine, keys: "ORDER BY id" };
     trial.create(table, table).await?;
     trial.distribute("", "id").await?;
     for (at, rows) in contest.rows.iter().enumerate() {

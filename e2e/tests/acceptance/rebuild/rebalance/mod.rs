@@ -34,6 +34,7 @@ pub const CASES: &[Case] = &[
         Box::pin(contests::one_key_on_several_shards(s))
     }),
     case("rebalance_of_updated_sessions", UNEVEN, |s| Box::pin(sessions::updated_on_their_new_shards(s))),
+    case("rebalance_after_the_remedy_for_two_states", TWO_BY_ONE, |s| Box::pin(contests::remedied(s))),
     case("rebalance_refusals", TWO_BY_ONE, |s| Box::pin(refusals::of_tables(s))),
     case("rebalance_after_other_weights_or_without_room", TWO_BY_ONE, |s| Box::pin(refusals::of_servers(s))),
     case("rebalance_operator_killed_at_every_step", TWO_BY_ONE, |s| {

@@ -104,7 +104,12 @@ pub(super) fn queries(new_rows: Option<u64>, all_rows: u64, effort: Effort) -> V
 impl Search {
     fn new(round: &Round<'_, '_, impl RebuildPort>, at: usize, goals: &[Ends]) -> Self {
         let (group, parts) = (&round.run.record.groups[at], round.copiers[at].parts());
-        let rows = Chunk::all(group, &goals[at]);
+        let mut rows = Chunk::all(group, &goals[at]);
+        // A rebalance has scanned most of its tails in earlier rounds.
+        for (id, range) in rows.ranges.iter_mut().filter(|_| round.method.variant.crosses_shards()) {
+            let scanned = group.watermark(id).scanned.min(range.end);
+            range.start = range.start.max(border_below(parts.old, id, scanned, round.method.unit));
+        }
         let reached = |at: usize| {
             let group = &round.run.record.groups[at];
             let mut ends: Ends = group.copied.iter().map(|(id, done)| (id.clone(), done.end)).collect();

@@ -14,7 +14,7 @@ use crate::driver::rebuild::stop::{Step, Stop};
 use crate::observation::parts::Parts;
 use crate::rebuild::changes::{is_candidate_intact, set_checkpoint};
 use crate::rebuild::chunk::{Chunk, Ranges, Size, scaled};
-use crate::rebuild::method::{Method, Pass};
+use crate::rebuild::method::Method;
 use crate::record::rebuild::{Group, Rebuild, Sum};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -220,9 +220,9 @@ impl<'a> Transfer<'a> {
         Self { group, source, chunk, effort: round.pace.effort(rate) }
     }
 
-    /// Estimates the bytes that the copy has read. The rows that a view or one pass gives say nothing about that.
+    /// Estimates the bytes that the copy has read. The rows that a view gives say nothing about that.
     fn bytes(&self, method: &Method, group: &Group, read: &[Tally]) -> u64 {
-        let rows = if method.feed.is_some() || method.pass != Pass::All || read.is_empty() {
+        let rows = if method.feed.is_some() || read.is_empty() {
             self.chunk.new_rows(group, self.source)
         } else {
             total(read).rows
