@@ -63,6 +63,18 @@ pub(super) fn rows_of(method: &Method, chunk: &Chunk) -> String {
     method.feed.as_ref().map(|feed| through(feed, &rows)).unwrap_or(rows)
 }
 
+/// Y-11: the same for the new rows of a scan. Those of a rebalance may begin within a part, so it takes the keys of that whole part.
+pub(super) fn unscanned_rows(method: &Method, ranges: &Ranges) -> String {
+    if method.variant.crosses_shards() && method.unit == Unit::Part {
+        return format!(
+            "{} WHERE {}",
+            table(&method.mapping.old.name),
+            overlapping(&unprefixed(method, ranges))
+        );
+    }
+    rows_of(method, &Chunk { ranges: ranges.clone(), ..Chunk::default() })
+}
+
 pub(super) fn through(feed: &Feed, rows: &str) -> String {
     let columns = [vec!["*".to_owned()], feed.computed.clone()].concat().join(", ");
     format!("({}) WHERE {}", feed.query.over(&format!("SELECT {columns} FROM {rows}")), feed.is_recomputed)

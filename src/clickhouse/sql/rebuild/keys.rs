@@ -1,6 +1,6 @@
 //! Y-11: the SQL of the scans. Each groups rows by a key, and within that into *variants*, and looks for one group with a fault.
 
-use super::blocks::{FIRST_BLOCK, WITH_DELETED_ROWS, partitions, place, rows_of, within};
+use super::blocks::{FIRST_BLOCK, WITH_DELETED_ROWS, partitions, place, rows_of, unscanned_rows, within};
 use super::hashes::{new_hash, of_columns, old_hash};
 use super::rows::FOUND;
 use super::shards::{arrives_last, belongs_to, end_of_partition, everywhere};
@@ -45,7 +45,6 @@ fn faults(
     ends: &ByShard,
     keys: Keys,
 ) -> (String, &'static str) {
-    let chunk = Chunk { ranges: ranges.clone(), ..Chunk::default() };
     let reads_offsets = method.unit != Unit::Partition
         && matches!(
             scan,
@@ -58,8 +57,13 @@ fn faults(
         ("", "")
     };
     let crosses_shards = method.variant.crosses_shards();
-    let rows =
-        Rows { method, keys, crosses_shards, undeleted, new_rows: rows_of(method, &chunk) + undeleted };
+    let rows = Rows {
+        method,
+        keys,
+        crosses_shards,
+        undeleted,
+        new_rows: unscanned_rows(method, ranges) + undeleted,
+    };
     let nothing = Value { old: "0".to_owned(), new: "0".to_owned() };
     let query = match scan {
         Scan::Unordered { key, version } => {
@@ -69,9 +73,7 @@ fn faults(
             };
             faulty(&rows.with_candidate(key, &[], &value), &is_tied("__value"), "max(__variant)")
         }
-        Scan::Hidden { tombstone } => {
-            format!("{} AND {tombstone} != 0", rows.new_rows)
-        }
+        Scan::Hidden { tombstone } => format!("{} AND {tombstone} != 0", rows.new_rows),
         Scan::Joined { identity } => faulty(&rows.of_target(ends, identity, "0"), "count()", "count() > 1"),
         Scan::Tied { identity, version } => {
             let rank = arrives_last(method).map_or(version.clone(), |last| format!("({version}, {last})"));

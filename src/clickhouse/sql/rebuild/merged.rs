@@ -214,7 +214,16 @@ impl Rows<'_> {
         } else {
             format!("argMax({value}, bitShiftLeft(toUInt128(2 * ({rank} > 0) + {last}), 112) + {place})")
         };
-        if new.sign().is_some() { format!("if(sum({rank}) > 0, {kept}, {REMOVABLE})") } else { kept }
+        match self.method.mapping.old.family {
+            // Its rows cancel each other in pairs, so no merge changes the sum of their signs.
+            Family::VersionedCollapsing => {
+                format!(
+                    "if(max({expires}), {EXPIRING}, if(sum({rank}) > 0, {kept}, {cancelling}) * sum({rank}))"
+                )
+            }
+            Family::Collapsing => format!("if(sum({rank}) > 0, {kept}, {REMOVABLE})"),
+            _ => kept,
+        }
     }
 
     fn hash_of_aggregates(&self, all: &[Aggregate]) -> String {

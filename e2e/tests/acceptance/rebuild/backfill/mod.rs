@@ -42,6 +42,9 @@ pub const CASES: &[Case] = &[
     case("backfill_of_masked_parts_under_a_row_policy", ONE_SERVER, |s| {
         Box::pin(public::row_policy_on_masked_parts(s))
     }),
+    case("backfill_of_a_mirror_whose_source_merges", ONE_SERVER, |s| {
+        Box::pin(public::merge_before_the_checksum(s))
+    }),
     case("backfill_of_narrow_sums", ONE_SERVER, |s| Box::pin(overflow::narrow_sums(s))),
     case("backfill_of_narrow_totals", ONE_SERVER, |s| Box::pin(overflow::narrow_totals(s))),
     case("backfill_beside_another_of_its_source", ONE_SERVER, |s| Box::pin(history::shared_source(s))),

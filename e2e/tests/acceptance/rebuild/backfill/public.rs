@@ -8,6 +8,7 @@ use crate::stage::{Stage, expect};
 use publication_e2e::Result;
 use publication_e2e::cluster::Lane;
 use publication_e2e::kafka::Kafka;
+use publication_e2e::proxy::{Fault, Rule};
 use serde_json::{Value, json};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -120,6 +121,26 @@ pub async fn row_policy_on_masked_parts(s: &mut Stage) -> Result<()> {
     trial.start_with_only(json!({"backfill": {}, "accept": ["LostHistory"], "maxChunkRows": 150})).await?;
     has_outcome(&trial.ending().await?, &["Succeeded"])?;
     expect("the statements under the policy", &policy.hits(), &2)?;
+    client.judge().await
+}
+
+/// A busy source would never catch up if a merge just before a checksum looked like hidden rows.
+// proves: Y-12
+pub async fn merge_before_the_checksum(s: &mut Stage) -> Result<()> {
+    s.allow_rebuilds(|_| {}).await?;
+    let trial = &Trial::new(s, "merged");
+    let client = Client::prepare(trial, &SHORTENED).await?;
+    let checksum = s.env.rule(
+        Rule::new(Fault::HoldRequest).containing(&trial.target).containing("GROUP BY _part SETTINGS"),
+    )?;
+    trial.start(json!({"backfill": {}})).await?;
+    expect("a status before any checksum", &trial.copied_until(&checksum).await?, &None)?;
+    trial.sql("OPTIMIZE TABLE {table}_raw FINAL").await?;
+    checksum.release();
+    has_outcome(&trial.switch().await?, &["Succeeded"])?;
+    let chunks =
+        s.env.records().iter().filter(|it| it.statement.text.contains(&trial.chunk_statement())).count();
+    expect("the chunks", &chunks, &1)?;
     client.judge().await
 }
 

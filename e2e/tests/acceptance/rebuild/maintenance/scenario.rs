@@ -120,7 +120,7 @@ fn step(moment: Moment, tables: &Tables, lane: Lane, random: &mut StdRng) -> Ste
 fn sabotage(seed: u64, tables: &Tables, random: &mut StdRng) -> Option<Sabotage> {
     let harms = match tables.new.engine {
         // These engines remove a doubled row themselves.
-        engine if engine.replaces() => &[Harm::Skip, Harm::Alter][..],
+        engine if engine.replaces() || engine == Engine::Collapsing => &[Harm::Skip, Harm::Alter][..],
         _ => &[Harm::Skip, Harm::Double, Harm::Alter],
     };
     let harm = *harms.choose(random).unwrap();

@@ -1,8 +1,9 @@
 //! One key has rows on several shards.
 
 use crate::rebuild::trial::{Table, Trial, has_outcome, play_selected, stops_with};
-use crate::stage::{Stage, expect};
+use crate::stage::{SOON, Stage, expect};
 use publication_e2e::Result;
+use publication_e2e::proxy::{Fault, Rule};
 use serde_json::Value;
 
 struct Contest {
@@ -132,6 +133,30 @@ pub async fn remedied(s: &mut Stage) -> Result<()> {
     trial.start_with_only(spec).await?;
     has_outcome(&trial.outcome().await?, &["Succeeded"])?;
     trial.has_rows("SELECT _shard_num, state FROM {table}_all", "SELECT 2, 'b'").await
+}
+
+/// The second state of a key merges with a part that is scanned and not copied, just before its own scan.
+// proves: Y-11, Y-14
+pub async fn merged_before_the_scan(s: &mut Stage) -> Result<()> {
+    s.allow_rebalances().await?;
+    let trial = Trial::new(s, "merged");
+    let table = Table { columns: COLUMNS, engine: SIGNS.engine, keys: "ORDER BY id" };
+    trial.create(table, table).await?;
+    trial.distribute("", "id").await?;
+    trial.sql(&format!("INSERT INTO {{table}} VALUES {STATE}")).await?;
+    trial.start(trial.rebalance(SIGNS.accept)).await?;
+    trial.caught_up().await?;
+    let hold = || s.env.rule(Rule::new(Fault::HoldRequest).containing(&trial.target).containing("__variant"));
+    let first = hold()?;
+    trial.sql_on(1, "INSERT INTO {table} VALUES (1, 'a', 1, 1)").await?;
+    first.reached(1, SOON).await?;
+    let second = hold()?;
+    trial.sql_on(1, "INSERT INTO {table} VALUES (3, 'b', 1, 1)").await?;
+    first.release();
+    second.reached(1, SOON).await?;
+    trial.sql_on(1, "OPTIMIZE TABLE {table} FINAL").await?;
+    second.release();
+    stops_with(&trial.switch().await?, "Failed", "order is unknown")
 }
 
 async fn contend(trial: &Trial<'_>, contest: &Contest) -> Result<()> {

@@ -35,6 +35,9 @@ pub const CASES: &[Case] = &[
     }),
     case("rebalance_of_updated_sessions", UNEVEN, |s| Box::pin(sessions::updated_on_their_new_shards(s))),
     case("rebalance_after_the_remedy_for_two_states", TWO_BY_ONE, |s| Box::pin(contests::remedied(s))),
+    case("rebalance_of_a_part_that_merges_before_its_scan", TWO_BY_ONE, |s| {
+        Box::pin(contests::merged_before_the_scan(s))
+    }),
     case("rebalance_refusals", TWO_BY_ONE, |s| Box::pin(refusals::of_tables(s))),
     case("rebalance_after_other_weights_or_without_room", TWO_BY_ONE, |s| Box::pin(refusals::of_servers(s))),
     case("rebalance_operator_killed_at_every_step", TWO_BY_ONE, |s| {

@@ -8,7 +8,6 @@ use super::step::{Comparing, Difference, Progress};
 use crate::driver::rebuild::port::{Keys, Reading, RebuildPort};
 use crate::driver::rebuild::stop::{Step, waits};
 use crate::rebuild::changes::Partitions;
-use crate::rebuild::chunk::scaled;
 use crate::record::rebuild::{Compared, Rebuild};
 use crate::types::rule::Rule;
 use futures_util::future::join_all;
@@ -35,8 +34,6 @@ pub(in crate::driver::rebuild) struct MergedPartitions {
 struct Equal {
     shown: Shown,
     as_of_ms: u64,
-    /// Its share of the time of its query, or 0 if that was throttled.
-    took_ms: u64,
     /// It was compared for the coming pause.
     is_recent: bool,
     rows: u64,
@@ -57,8 +54,7 @@ impl MergedPartitions {
         }
         let begun_ms = step.run.now_ms();
         let answers = join_all(Vec::from_iter(batches.iter().map(|batch| ask(step, batch)))).await;
-        let took_ms = step.run.now_ms() - begun_ms;
-        self.spent_ms += took_ms;
+        self.spent_ms += step.run.now_ms() - begun_ms;
         let (mut found, mut settled, mut doubt) = (Vec::new(), 0, None);
         for (batch, answer) in batches.into_iter().zip(answers) {
             let group = batch[0].scope.group;
@@ -68,9 +64,7 @@ impl MergedPartitions {
             let differing = Partitions::from_iter(differing);
             // The newest parts of a busy table merge too often for a query to find all that a snapshot has shown.
             let has_seen_enough = unseen_rows * 100 <= batch.iter().map(|it| it.size.rows).sum();
-            let bytes = batch.iter().map(|it| it.size.bytes).sum();
-            let took_ms = if step.throttle(bytes).is_some() { 0 } else { took_ms };
-            let fits_the_pause = step.is_little(bytes);
+            let fits_the_pause = step.is_little(batch.iter().map(|it| it.size.bytes).sum());
             if !has_seen_enough && fits_the_pause && !step.is_paused() {
                 // The pause compares every scope that has no result, and no insert disturbs it then.
                 batch.iter().for_each(|shown| _ = self.equal.remove(&shown.scope));
@@ -79,9 +73,7 @@ impl MergedPartitions {
             {
                 doubt = Some(&step.copiers[group].server.label);
             } else if differing.is_empty() {
-                for shown in batch {
-                    self.accept(shown, &answer, step.as_of_ms, scaled(took_ms, shown.size.bytes, bytes));
-                }
+                batch.iter().for_each(|shown| self.accept(shown, &answer, step.as_of_ms));
                 settled += batch.len();
             } else {
                 batch.iter().for_each(|shown| _ = self.equal.remove(&shown.scope));
@@ -105,10 +97,10 @@ impl MergedPartitions {
         Ok(Progress::Equal)
     }
 
-    fn accept(&mut self, shown: &Shown, answer: &[Reading], as_of_ms: u64, took_ms: u64) {
+    fn accept(&mut self, shown: &Shown, answer: &[Reading], as_of_ms: u64) {
         let own = answer.iter().filter(|it| shown.scope.has(&it.partition));
         let (rows, rows_left_out) = (own.clone().map(|it| it.rows).sum(), own.map(|it| it.left_out).sum());
-        let equal = Equal { shown: shown.clone(), as_of_ms, took_ms, is_recent: true, rows, rows_left_out };
+        let equal = Equal { shown: shown.clone(), as_of_ms, is_recent: true, rows, rows_left_out };
         self.equal.insert(shown.scope.clone(), equal);
     }
 
@@ -138,14 +130,11 @@ impl MergedPartitions {
     ) -> Vec<&'a Shown> {
         let mut changed = Vec::from_iter(all.iter().filter(|it| self.has_changed(it)));
         changed.sort_by_key(|it| (it.scope.group, it.size.bytes));
-        let mut of_group: BTreeMap<usize, (u64, u64)> = BTreeMap::new();
+        let mut bytes_of_group: BTreeMap<usize, u64> = BTreeMap::new();
         changed.retain(|it| {
-            let (bytes, took_ms) = of_group.entry(it.scope.group).or_default();
+            let bytes = bytes_of_group.entry(it.scope.group).or_default();
             *bytes += it.size.bytes;
-            // A query that groups rows can be much slower than the copy, from which the first limit follows.
-            *took_ms += self.result(it).map_or(0, |it| it.took_ms);
-            (step.is_little(*bytes) && *took_ms <= step.run.request.max_pause_ms / 2)
-                || self.result(it).is_none()
+            step.is_little(*bytes) || self.result(it).is_none()
         });
         changed
     }

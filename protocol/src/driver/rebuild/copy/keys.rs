@@ -107,8 +107,7 @@ impl Search {
         let mut rows = Chunk::all(group, &goals[at]);
         // A rebalance has scanned most of its tails in earlier rounds.
         for (id, range) in rows.ranges.iter_mut().filter(|_| round.method.variant.crosses_shards()) {
-            let scanned = group.watermark(id).scanned.min(range.end);
-            range.start = range.start.max(border_below(parts.old, id, scanned, round.method.unit));
+            range.start = group.watermark(id).scanned.clamp(range.start, range.end);
         }
         let reached = |at: usize| {
             let group = &round.run.record.groups[at];
