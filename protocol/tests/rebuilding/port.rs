@@ -316,6 +316,10 @@ impl RebuildPort for Ports {
         panic!("no view joins {tables:?}")
     }
 
+    async fn policies_changed(&self, tables: &[TableName], _: u64) -> Result<bool, Finding> {
+        panic!("no view joins {tables:?}")
+    }
+
     fn listing(&self, _: &Method, scan: &Scan) -> Option<String> {
         panic!("two plain tables need no {scan:?}")
     }

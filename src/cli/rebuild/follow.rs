@@ -366,3 +366,18 @@ fn compared(comparison: &RebuildComparison, is_backfill: bool) -> String {
     }
     text
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_blocked_backfill_is_told_how_to_accept_a_risk() {
+        let told = |outcome| {
+            let status = json!({"outcome": outcome, "error": {"code": "TARGET_INVALID", "rule": "Y-12"}});
+            problem(&serde_json::from_value(status).unwrap())
+        };
+        assert!(told("Blocked").contains("--accept"));
+        assert!(!told("Failed").contains("--accept"));
+    }
+}

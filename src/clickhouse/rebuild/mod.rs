@@ -344,6 +344,11 @@ impl RebuildPort for Servers<'_> {
         Ok(try_join_all(Vec::from_iter(reads)).await?.into_iter().flatten().next())
     }
 
+    async fn policies_changed(&self, tables: &[TableName], since_ms: u64) -> Result<bool, Finding> {
+        let each = self.logged::<(String,)>(|| sql::changes_of_policies(tables, since_ms)).await?;
+        Ok(each.iter().flatten().any(|rows| !rows.is_empty()))
+    }
+
     async fn parts(
         &self,
         server: &ServerUuid,

@@ -50,6 +50,8 @@ pub trait RebuildPort: Environment + Sync {
     fn hidden_changes(&self, names: &Names, since_ms: u64) -> impl Reply<Vec<Logged>>;
     /// Y-12: one of these tables of which a row policy now hides rows from the `rebuildUser`, on any server.
     fn filtered(&self, tables: &[TableName]) -> impl Reply<Option<TableName>>;
+    /// Y-12: whether a statement that was logged since this time may have changed which row policies apply to these tables.
+    fn policies_changed(&self, tables: &[TableName], since_ms: u64) -> impl Reply<bool>;
     /// Y-12: the parts with these names, also those that a merge has replaced lately.
     fn parts(&self, server: &ServerUuid, table: &TableName, names: &[&str]) -> impl Reply<Vec<Part>>;
     /// Y-14: the query that people run for the keys that a scan across shards finds.

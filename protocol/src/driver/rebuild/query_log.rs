@@ -23,7 +23,7 @@ const SPAN_SECONDS_MIN: u64 = 60;
 const WRITERS_MAX: usize = 4_000;
 
 /// A server keeps its last seconds of queries in memory.
-async fn flush(port: &impl RebuildPort) -> Result<(), Finding> {
+pub(super) async fn flush(port: &impl RebuildPort) -> Result<(), Finding> {
     let outcomes = port.flush_logs().await;
     outcomes.into_iter().try_for_each(|(server, outcome)| done("SYSTEM FLUSH LOGS", &server, outcome))
 }

@@ -3,7 +3,7 @@
 
 use super::query::{called, find, inside, outer};
 use super::select::{ALIASES_DEEP, Select};
-use crate::rebuild::aggregates::{NARROW_INTEGERS, adds_up, is_aggregate, is_state, named_by, plain};
+use crate::rebuild::aggregates::{adds_up, is_aggregate, is_state, named_by, plain};
 use crate::rebuild::expression::{bare, reads};
 use crate::rebuild::side::{Column, Family, Side};
 use crate::sql::parse::{Token, render, split_list};
@@ -70,12 +70,9 @@ impl<'a> Grouping<'a> {
         };
         let call = Call::of(expression);
         let is_cut = output.data_type.contains("Float") && !column.data_type.contains("Float");
-        // The states of `sumWithOverflow` wrap while they merge, where no guard can see it.
-        let wraps = NARROW_INTEGERS.iter().any(|it| output.data_type.contains(it))
-            && ["WithOverflow", "Merge"].iter().all(|it| render(expression).contains(it));
         let function = match &call {
             _ if is_state(output) => "state",
-            _ if !is_cut && !wraps && self.is_additive(expression, ALIASES_DEEP) => "sum",
+            _ if !is_cut && self.is_additive(expression, ALIASES_DEEP) => "sum",
             // For a block without a matching row, minIf gives 0.
             Some(it)
                 if it.function == "min"

@@ -59,6 +59,8 @@ pub struct Feed {
     pub guards: Vec<String>,
     /// After each chunk, these sums of the candidate must still fit their columns.
     pub narrow_sums: Vec<NarrowSum>,
+    /// The unsigned columns among those from which a view may subtract. Their sums must fit the signed type.
+    signed_sums: Vec<String>,
     /// The source's columns that the query reads, and `*` leaves out.
     pub computed: Vec<String>,
     /// The stored columns of the source on which its result can depend.
@@ -76,7 +78,7 @@ pub struct Feed {
     pub is_recomputed: String,
     /// Of the query, and of the defaults that it leaves to the candidate. Only a server knows whether they are deterministic.
     pub(crate) functions: BTreeSet<String>,
-    /// The tables that the backfill's views read besides their sources.
+    /// The tables that the backfill's views join, unless this view joins none.
     pub(crate) lookups: Vec<TableName>,
     /// The time zone of the `rebuildUser` and those of the source's writers.
     pub(crate) zones: BTreeSet<String>,
@@ -87,10 +89,16 @@ impl Feed {
     pub(crate) fn overflow(&self) -> Finding {
         let columns =
             BTreeSet::from_iter(self.splits.keys().chain(self.narrow_sums.iter().map(|it| &it.column)));
-        let why = format!(
+        let mut why = format!(
             "a total overflows its type; use 64 bits, or a Decimal of 38 digits, in the view and in the new table (--definition) for the totals among: {}",
             Vec::from_iter(columns.into_iter().cloned()).join(", ")
         );
+        if !self.signed_sums.is_empty() {
+            why += &format!(
+                "; signed amounts can use only half the range of {}, so put toUInt64() around them in the view if none is negative",
+                self.signed_sums.join(", ")
+            );
+        }
         refused(&self.view, why)
     }
 }
@@ -138,7 +146,7 @@ pub(crate) struct Backfill<'a> {
     /// The server's aggregate functions, in lower case.
     pub(crate) aggregates: &'a BTreeSet<String>,
     pub(crate) accepted: &'a BTreeSet<Risk>,
-    /// As in [`Feed`].
+    /// The tables that any view reads besides its own source.
     pub(crate) lookups: &'a [TableName],
     pub(crate) refusals: Vec<Finding>,
 }
@@ -160,7 +168,7 @@ impl Backfill<'_> {
             self.risks(&feed.view, Risk::Deduplication, why);
         }
         self.check_tables(method, &methods);
-        method.scans.clear();
+        method.scans.retain(|_| !self.kept.is_empty());
         let names = Vec::from_iter(views.iter().map(|it| it.route.view.table.as_str())).join(", ");
         method.warnings =
             vec![format!("the table's present values are replaced by what these views give: {names}")];
@@ -199,7 +207,7 @@ impl Backfill<'_> {
         if self.kept.is_empty() {
             return;
         }
-        if !method.keeps_partitions() || !method.scans.is_empty() {
+        if !method.keeps_partitions() || method.scans.iter().any(|it| !matches!(it, Scan::Overflows { .. })) {
             refuse(
                 "backfill.keepPartitions: the candidate has another partition key, or could merge other rows; change the keys in a separate rebuild",
             );
@@ -253,13 +261,15 @@ impl Backfill<'_> {
             .columns
             .iter()
             .map(|it| (it.name.clone(), grouping.split(new, it, mapping.old.column(&it.name))));
+        let joins = query::tables(view.text).iter().any(|it| *it != source.name && self.lookups.contains(it));
         let feed = Feed {
             view: name.clone(),
             prefix,
             query: Query::around(&overflow::guarded_query(view.text, grouping), &source.name),
             guards: overflow::column_guards(&mapping, grouping),
             narrow_sums: Vec::new(),
-            lookups: self.lookups.to_vec(),
+            signed_sums: Vec::new(),
+            lookups: if joins { self.lookups.to_vec() } else { Vec::new() },
             computed: computed.iter().map(|it| identifier(&it.name)).collect(),
             inputs: columns::inputs(view.text, source),
             expiry: source.expiry.clone(),

@@ -23,6 +23,10 @@ pub(super) fn guarded_query(text: &str, grouping: &Grouping<'_>) -> String {
     let (tokens, spans): (Vec<_>, Vec<_>) = spanned(text).into_iter().unzip();
     // Each replaces the text from its start to its end.
     let mut edits = BTreeMap::new();
+    let around_argument = |call: usize, first: &[Token], before: &str, after: &str| {
+        let (start, end) = (spans[call + 2].start, spans[call + 2 + first.len()].start);
+        [((start, start), before.to_owned()), ((end, end), after.to_owned())]
+    };
     // Up to this token, the parameter of a lambda can stand for a total.
     let mut lambda_end = 0;
     for at in 0..tokens.len() {
@@ -31,16 +35,17 @@ pub(super) fn guarded_query(text: &str, grouping: &Grouping<'_>) -> String {
         {
             lambda_end = lambda_end.max(at + split_list(arguments)[0].len());
         }
-        if let Some(function) = widened(&tokens[at..]) {
+        if let Some(Widened { function, finalize }) = Widened::of(&tokens[at..]) {
             edits.insert((spans[at].start, spans[at].end), function);
+            if let Some((finalize, arguments)) = finalize.zip(parenthesised(&tokens[at + 1..])) {
+                edits.extend(around_argument(at, split_list(arguments)[0], finalize, ")"));
+            }
         }
         let Some((value, data_type)) = conversion(&tokens[at..]) else { continue };
         if let Some(guard) =
             guard("__total", data_type).filter(|_| at < lambda_end || can_grow(value, grouping))
         {
-            let (start, end) = (spans[at + 2].start, spans[at + 2 + value.len()].start);
-            edits.insert((start, start), format!("arrayFirst(__total -> {guard}, ["));
-            edits.insert((end, end), "])".to_owned());
+            edits.extend(around_argument(at, value, &format!("arrayFirst(__total -> {guard}, ["), "])"));
         }
     }
     let mut text = text.to_owned();
@@ -54,7 +59,7 @@ pub(super) fn column_guards(mapping: &Mapping, grouping: &Grouping<'_>) -> Vec<S
         let output = mapping.old.column(&column.name).filter(|it| !is_state(it))?;
         let name = &[Token::Quoted(column.name.clone())];
         let is_converted = output.data_type != column.data_type
-            || grouping.select.reaches(name, ALIASES_DEEP + 1, &|it| widened(it).is_some());
+            || grouping.select.reaches(name, ALIASES_DEEP + 1, &|it| Widened::of(it).is_some());
         guard(&identifier(&column.name), &column.data_type)
             .filter(|_| is_converted && can_grow(name, grouping) && !is_summed_integer(&mapping.new, column))
     };
@@ -63,13 +68,14 @@ pub(super) fn column_guards(mapping: &Mapping, grouping: &Grouping<'_>) -> Vec<S
 
 /// Gives each view the table's narrow sums, and a guard for each amount that it adds to one of them.
 pub(super) fn limit_sums(table: &Side, views: &mut [Method]) {
-    let mut types = BTreeMap::new();
+    let (mut types, mut signed_sums) = (BTreeMap::new(), Vec::new());
     for column in table.columns.iter().filter(|it| is_summed_integer(table, it)) {
         // A negative amount wraps in an unsigned column, and the merge that adds it gives the right sum all the same. Only the
         // signed type tells it from a large one.
         let mut outputs = views.iter().filter_map(|it| it.mapping.old.column(&column.name));
         let may_subtract = outputs.any(|it| Type::parse(&it.data_type).name.starts_with("Int"));
         let name = Type::parse(&column.data_type).name;
+        signed_sums.extend((may_subtract && name.starts_with('U')).then(|| column.name.clone()));
         types.insert(&column.name, if may_subtract { name.replace('U', "") } else { name });
     }
     let sums = NarrowSum::all(table, |Column { name, .. }| {
@@ -80,6 +86,7 @@ pub(super) fn limit_sums(table: &Side, views: &mut [Method]) {
         let filled = types.iter().filter(|(name, _)| mapping.inserted(name).is_some());
         feed.guards.extend(filled.filter_map(|(name, data_type)| guard(&identifier(name), data_type)));
         feed.narrow_sums.clone_from(&sums);
+        feed.signed_sums.clone_from(&signed_sums);
     }
 }
 
@@ -88,11 +95,37 @@ fn is_summed_integer(table: &Side, column: &Column) -> bool {
         && NARROW_INTEGERS.contains(&Type::parse(&column.data_type).name.as_str())
 }
 
-/// The function that adds in 64 bits, if the tokens begin with one that keeps the type of its argument. A state must keep its function.
-fn widened(tokens: &[Token]) -> Option<String> {
-    let (sum, combinators) = called(tokens)?.split_once("WithOverflow")?;
-    let has_states = ["State", "Merge"].iter().any(|it| combinators.replace("SimpleState", "").contains(it));
-    (!has_states).then(|| identifier(&format!("{sum}{combinators}")))
+/// What replaces a call of `sumWithOverflow`, which keeps the type of its argument.
+struct Widened {
+    /// It adds in 64 bits.
+    function: String,
+    /// States would wrap while they merge. This opens a call around them, so that the new function gets the value of each.
+    finalize: Option<&'static str>,
+}
+
+impl Widened {
+    /// Reads the call with which the tokens begin. One that gives a state must keep its function.
+    fn of(tokens: &[Token]) -> Option<Self> {
+        let (sum, combinators) = called(tokens)?.split_once("WithOverflow")?;
+        if combinators.replace("SimpleState", "").contains("State") {
+            return None;
+        }
+        let Some((of_state, of_call)) = combinators.split_once("Merge") else {
+            return Some(Self { function: identifier(&format!("{sum}{combinators}")), finalize: None });
+        };
+        // These two have only chosen what went into the state. With others, such as `Distinct`, a state is more than its value.
+        let of_state = of_state.replace("If", "").replace("Array", "");
+        let finalize = Some(if of_call.contains("Map") {
+            "mapApply((__key, __state) -> (__key, finalizeAggregation(__state)), "
+        } else if of_call.contains("Array") || of_call.contains("ForEach") {
+            "arrayMap(__state -> finalizeAggregation(__state), "
+        } else {
+            "finalizeAggregation("
+        });
+        ["", "OrNull", "OrDefault", "ForEach", "Map"]
+            .contains(&of_state.as_str())
+            .then(|| Self { function: identifier(&format!("{sum}{of_state}{of_call}")), finalize })
+    }
 }
 
 /// The value and the type, if the tokens begin with `toType(value)`, `CAST(value, 'Type')` or one of their variants.

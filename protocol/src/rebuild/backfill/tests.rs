@@ -50,7 +50,7 @@ fn a_view_needs_exactly_the_risks_of_its_shape() {
         (plain, (plain, "k, n"), "SELECT k, min(n) AS n FROM db.t GROUP BY k", &[]),
         (plain, (plain, "k"), "SELECT k, count() AS s FROM db.t GROUP BY k", &[]),
         (plain, (plain, "k"), "SELECT k, sumWithOverflow(s) AS s FROM db.t GROUP BY k", &[]),
-        (plain, (plain, "k"), "SELECT k, sumWithOverflowMerge(s) AS s FROM db.t GROUP BY k", &[OtherBatches]),
+        (plain, (plain, "k"), "SELECT k, sumWithOverflowMerge(s) AS s FROM db.t GROUP BY k", &[]),
         (plain, (plain, "k"), "SELECT k, uniq(n) AS n FROM db.t GROUP BY k", &[OtherBatches]),
         (plain, (sums, "k, n"), "SELECT k, sum(n) AS n FROM db.t GROUP BY k", &[OtherBatches]),
         (

@@ -130,6 +130,25 @@ pub(in crate::clickhouse) fn policies(all: &[TableName]) -> Inner {
     ))
 }
 
+/// Y-12: a logged statement that changes one of those policies, or takes a role away while they exist. A role that applies
+/// only for a while, or is missing for a while, needs such a statement.
+pub(in crate::clickhouse) fn changes_of_policies(all: &[TableName], since_ms: u64) -> Inner {
+    const OF_A_POLICY: &str = r"(?i)^\s*(CREATE|ALTER|DROP)\s*(ROW\s*)?POLICY";
+    const OF_A_ROLE: &str = r"(?i)^\s*(REVOKE|DROP\s*ROLE|SET\s*DEFAULT|ALTER\s*USER)|^\s*(GRANT|CREATE\s*(ROLE|USER)).*\bREPLACE\b";
+    let names = Vec::from_iter(all.iter().map(|it| it.table.as_str()).chain(["*"]).map(mentions));
+    Inner(format!(
+        "SELECT query_kind FROM system.query_log WHERE {} AND query_kind NOT IN ('Select', 'Insert') \
+         AND (match({HEAD}, {}) AND ({} OR 'Merge' IN (SELECT engine FROM system.tables WHERE {})) \
+         OR match({HEAD}, {}) AND 1 IN (SELECT 1 FROM ({}))) LIMIT 1",
+        since(since_ms),
+        literal(OF_A_POLICY),
+        names.join(" OR "),
+        among("name", all),
+        literal(OF_A_ROLE),
+        policies(all).0,
+    ))
+}
+
 /// As the user that copies: a row if it sees fewer rows than the parts have. A merge during the query can cause one too, and so does
 /// a table that does not state its rows. A Distributed table has those of its local tables, which are asked too.
 pub(in crate::clickhouse) fn hidden_rows(target: &TableName) -> Sql {

@@ -2,9 +2,9 @@
 
 use crate::case::{Case, case};
 use crate::rebuild::bed::USER;
-use crate::rebuild::trial::{Table, Trial, has_outcome, play_selected, stops_with};
+use crate::rebuild::trial::{Table, Trial, has_outcome, is_selected, play_selected, stops_with};
 use crate::shapes::ONE_SERVER;
-use crate::stage::Stage;
+use crate::stage::{Stage, expect};
 use publication_e2e::Result;
 use serde_json::json;
 
@@ -12,6 +12,9 @@ pub const CASES: &[Case] = &[
     case("backfill_of_distinct_rows_without_a_version", ONE_SERVER, |s| Box::pin(distinct_rows(s))),
     case("backfill_with_a_row_policy_on_a_lookup", ONE_SERVER, |s| Box::pin(hidden_lookup(s))),
     case("backfill_with_a_later_row_policy_on_a_lookup", ONE_SERVER, |s| Box::pin(lookup_hidden_later(s))),
+    case("backfill_with_a_passing_row_policy_on_a_lookup", ONE_SERVER, |s| {
+        Box::pin(lookup_hidden_for_a_chunk(s))
+    }),
     case("backfill_that_depends_on_the_writers_time_zone", ONE_SERVER, |s| Box::pin(writers_zone(s))),
     case("backfill_that_ignores_the_writers_time_zone", ONE_SERVER, |s| Box::pin(own_zone(s))),
 ];
@@ -94,6 +97,40 @@ async fn lookup_hidden_later(s: &mut Stage) -> Result<()> {
     trial.sql("DROP ROW POLICY half ON {table}_sites").await?;
     has_outcome(&trial.ending().await?, &["Succeeded"])?;
     trial.has_rows(READ, JOINED).await
+}
+
+/// The rows are hidden from one chunk and from its checksum, and visible before and after. The trials run in turn, because
+/// the statements of one could make another copy its chunk again.
+// proves: Y-12
+async fn lookup_hidden_for_a_chunk(s: &mut Stage) -> Result<()> {
+    s.allow_rebuilds(|_| {}).await?;
+    for name in ["joined", "merged", "also_a_source", "by_role"].into_iter().filter(|it| is_selected(it)) {
+        let trial = &Trial::new(s, name);
+        create_lookup(trial, &JOINED.replace("_sites", if name == "merged" { "_all" } else { "_sites" }))
+            .await?;
+        if name == "also_a_source" {
+            let query = "SELECT owner, toUInt64(0) AS views FROM {table}_sites";
+            trial.sql(&format!("CREATE MATERIALIZED VIEW {{table}}_view1 TO {{table}} AS {query}")).await?;
+        }
+        let hiding = if name == "by_role" {
+            trial.sql("CREATE ROLE {db}_0, {db}_1").await?;
+            trial.sql("CREATE ROW POLICY everyone ON {table}_sites USING 1 TO ALL").await?;
+            trial
+                .sql(
+                    "CREATE ROW POLICY half ON {table}_sites AS RESTRICTIVE USING site > 1 TO {db}_0, {db}_1",
+                )
+                .await?;
+            let role = format!("{}_{{n}}", s.database);
+            trial.around_a_chunk(format!("GRANT {role} TO {USER}"), format!("REVOKE {role} FROM {USER}"))?
+        } else {
+            trial.hide_from_a_chunk("_sites", "site > 1")?
+        };
+        trial.start_with_only(json!({"backfill": {}, "maxChunkRows": 600})).await?;
+        has_outcome(&trial.ending().await?, &["Succeeded"])?;
+        expect("the statements under the policy", &hiding.hits(), &2)?;
+        trial.has_rows(READ, JOINED).await?;
+    }
+    Ok(())
 }
 
 /// Starts a backfill of a new view that counts rows by this day. The view of `{table}_wanted` has seen every insert.

@@ -20,6 +20,7 @@ use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use rollups::{ROLLUPS, Rollup, SOURCE, page_views};
 use serde_json::json;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 pub const CASES: &[Case] = &[
     case("backfill_under_writers", 2, |s| Box::pin(live::under_writers(s))).by_default(),
@@ -46,6 +47,7 @@ pub const CASES: &[Case] = &[
         Box::pin(public::merge_before_the_checksum(s))
     }),
     case("backfill_of_narrow_sums", ONE_SERVER, |s| Box::pin(overflow::narrow_sums(s))),
+    case("backfill_that_joins_kept_narrow_sums", ONE_SERVER, |s| Box::pin(overflow::kept_sums(s))),
     case("backfill_of_narrow_totals", ONE_SERVER, |s| Box::pin(overflow::narrow_totals(s))),
     case("backfill_beside_another_of_its_source", ONE_SERVER, |s| Box::pin(history::shared_source(s))),
     case("backfill_that_would_lose_history", ONE_SERVER, |s| Box::pin(history::lost(s))),
@@ -63,16 +65,24 @@ impl Trial<'_> {
         self.create_beside("_raw", source).await
     }
 
-    /// Filters the table with this suffix while the INSERT of the first slice runs, and while its checksum does.
-    fn hide_from_a_chunk(&self, suffix: &str, visible: &'static str) -> Result<Installed> {
-        let client = self.stage.env.cluster.member(0)?.client();
-        let table = format!("{}.{}{suffix}", self.stage.database, self.target);
-        let hook = Hook::new(move |statement| {
-            let (client, policy) =
-                (client.clone(), format!("ROW POLICY during_{:?} ON {table}", statement.kind));
+    /// Filters the table with this suffix while the first slice is read.
+    fn hide_from_a_chunk(&self, suffix: &str, visible: &str) -> Result<Installed> {
+        let policy = format!("ROW POLICY during_{{n}} ON {}.{}{suffix}", self.stage.database, self.target);
+        self.around_a_chunk(
+            format!("CREATE {policy} USING {visible} TO {}", super::bed::USER),
+            format!("DROP {policy}"),
+        )
+    }
+
+    /// Runs these statements around the INSERT of the first slice, and around its checksum. `{n}` is 0 for one and 1 for the other.
+    fn around_a_chunk(&self, before: String, after: String) -> Result<Installed> {
+        let (client, calls) = (self.stage.env.cluster.member(0)?.client(), AtomicUsize::new(0));
+        let hook = Hook::new(move |_| {
+            let (client, n) = (client.clone(), calls.fetch_add(1, Ordering::Relaxed).to_string());
+            let [before, after] = [&before, &after].map(|it| it.replace("{n}", &n));
             async move {
-                client.sql(&format!("CREATE {policy} USING {visible} TO {}", super::bed::USER)).await?;
-                Ok(async move { client.sql(&format!("DROP {policy}")).await.map(drop) })
+                client.sql(&before).await?;
+                Ok(async move { client.sql(&after).await.map(drop) })
             }
         });
         self.stage.env.rule(

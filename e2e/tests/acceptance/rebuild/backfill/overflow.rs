@@ -15,7 +15,7 @@ struct Total {
 
 const COUNT: Total = Total { engine: "MergeTree", data_type: "UInt8", value: "count()", accept: &[] };
 const SUMMED: Total = Total { engine: "SummingMergeTree", data_type: "UInt64", ..COUNT };
-const TOTALS: [(&str, Total); 8] = [
+const TOTALS: [(&str, Total); 12] = [
     ("column", COUNT),
     (
         "distinct",
@@ -37,6 +37,35 @@ const TOTALS: [(&str, Total); 8] = [
     ("function", Total { value: "toUInt32(toUInt8(count()))", ..SUMMED }),
     ("or_default", Total { value: "toUInt8OrDefault(count())", ..SUMMED }),
     ("with_overflow", Total { value: "sumWithOverflow(toUInt8(1))", accept: &["OtherBatches"], ..COUNT }),
+    (
+        "states",
+        Total {
+            value: "sumWithOverflowMerge(arrayReduce('sumWithOverflowState', [toUInt8(id >= 0)]))",
+            ..COUNT
+        },
+    ),
+    (
+        "filtered_states",
+        Total {
+            value: "sumWithOverflowIfMergeIf(arrayReduce('sumWithOverflowIfState', [toUInt8(1)], [id >= 0]), id >= 0)",
+            ..COUNT
+        },
+    ),
+    (
+        "array_of_states",
+        Total {
+            value: "sumWithOverflowMergeArray([arrayReduce('sumWithOverflowState', [toUInt8(id >= 0)])])",
+            ..COUNT
+        },
+    ),
+    (
+        "map_of_states",
+        Total {
+            value: "sumWithOverflowMergeMap(map(1, arrayReduce('sumWithOverflowState', [toUInt8(id >= 0)])))[1]",
+            accept: &["OtherBatches"],
+            ..COUNT
+        },
+    ),
     ("cast", Total { value: "sum(toNullable(1))::UInt8", ..SUMMED }),
 ];
 
@@ -51,33 +80,37 @@ struct Sum {
     value: &'static str,
     /// The source has two partitions of 200 rows.
     chunk_rows: u64,
-    /// Without one, the backfill must fail.
-    merged: Option<&'static str>,
+    /// The error has the words with which the backfill must fail.
+    merged: std::result::Result<&'static str, &'static str>,
 }
 
-const CHUNKS: Sum = Sum { column: "views UInt8", value: "count() AS views", chunk_rows: 200, merged: None };
+const CHUNKS: Sum =
+    Sum { column: "views UInt8", value: "count() AS views", chunk_rows: 200, merged: Err("overflows") };
 const MAP: Sum = Sum {
     column: "byMap Nested(hour UInt8, views UInt8)",
     value: "[200] AS `byMap.hour`, [1] AS `byMap.views`",
     ..CHUNKS
 };
-const SUMS: [(&str, Sum); 9] = [
+const SUMS: [(&str, Sum); 12] = [
     ("one_chunk", Sum { chunk_rows: 1000, ..CHUNKS }),
     ("two_chunks", CHUNKS),
     ("ungrouped", Sum { value: "1 AS views", ..CHUNKS }),
     ("signed", Sum { value: "sum(toInt8(1)) AS views", ..CHUNKS }),
+    ("upper_half", Sum { value: "sum(toInt8(id % 2)) AS views", merged: Err("toUInt64()"), ..CHUNKS }),
+    ("made_unsigned", Sum { value: "toUInt64(sum(toInt8(id % 2))) AS views", merged: Ok("200"), ..CHUNKS }),
+    ("wrongly_unsigned", Sum { value: "toUInt64(sum(-(id < 9))) AS views", ..CHUNKS }),
     ("decimal", Sum { column: "views Decimal(9, 2)", value: "toDecimal32(60000, 2) AS views", ..CHUNKS }),
     ("map", MAP),
-    ("full", Sum { value: "countIf(id < 255) AS views", merged: Some("255"), ..CHUNKS }),
+    ("full", Sum { value: "countIf(id < 255) AS views", merged: Ok("255"), ..CHUNKS }),
     (
         "subtracted",
-        Sum { value: "sum(if(id < 200, id % 2, -(id < 260))) AS views", merged: Some("40"), ..CHUNKS },
+        Sum { value: "sum(if(id < 200, id % 2, -(id < 260))) AS views", merged: Ok("40"), ..CHUNKS },
     ),
     (
         "fitting_map",
         Sum {
             value: "[200 + id % 2] AS `byMap.hour`, [1] AS `byMap.views`",
-            merged: Some("[200, 201], [200, 200]"),
+            merged: Ok("[200, 201], [200, 200]"),
             ..MAP
         },
     ),
@@ -98,9 +131,43 @@ async fn summed(trial: &Trial<'_>, sum: &Sum) -> Result<()> {
     trial.create_views("", &[&format!("SELECT {} FROM {{table}}_raw", sum.value)]).await?;
     trial.start_with_only(json!({"backfill": {}, "maxChunkRows": sum.chunk_rows})).await?;
     let status = trial.outcome().await?;
-    let Some(merged) = sum.merged else { return stops_with(&status, "Failed", "overflows") };
+    let merged = match sum.merged {
+        Ok(merged) => merged,
+        Err(words) => return stops_with(&status, "Failed", words),
+    };
     has_outcome(&status, &["Succeeded"])?;
     trial.has_rows("SELECT * EXCEPT site FROM {table} FINAL", &format!("SELECT {merged}")).await
+}
+
+/// The new key joins the two sums of a kept partition, which fit their column together or do not.
+// proves: Y-11, Y-12
+pub async fn kept_sums(s: &mut Stage) -> Result<()> {
+    s.allow_rebuilds(|_| {}).await?;
+    play_selected(s, [("fitting", 100), ("wrapping", 200)], async |trial, views| {
+        let columns = "day UInt8, site UInt8, views UInt8";
+        let old = Table {
+            columns,
+            engine: "SummingMergeTree(views)",
+            keys: "PARTITION BY day ORDER BY (day, site)",
+        };
+        trial.create(old, Table { keys: "PARTITION BY day ORDER BY day", ..old }).await?;
+        trial.create_beside("_raw", SOURCE).await?;
+        trial.sql(&format!("INSERT INTO {{table}} VALUES (1, 1, 100), (1, 2, {views})")).await?;
+        trial.sql(&format!("INSERT INTO {{table}}_raw {}", page_views(0, 50))).await?;
+        trial.create_views("", &["SELECT 2 AS day, count() AS views FROM {table}_raw"]).await?;
+        trial
+            .start_with_only(json!({"backfill": {"keepPartitions": ["1"]}, "accept": ["Deduplication"]}))
+            .await?;
+        let (status, read) =
+            (trial.outcome().await?, "SELECT day, sum(views) FROM {table} FINAL GROUP BY day");
+        if views == 200 {
+            stops_with(&status, "Failed", "does not fit")?;
+            return trial.has_rows(read, "SELECT 1, 300").await;
+        }
+        has_outcome(&status, &["Succeeded"])?;
+        trial.has_rows(read, "SELECT * FROM values((1, 200), (2, 50))").await
+    })
+    .await
 }
 
 /// The first 400 rows fit in any batch, and 800 fail the backfill. With 64 bits it succeeds.

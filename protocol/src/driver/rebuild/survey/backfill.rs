@@ -182,16 +182,20 @@ pub(super) async fn unsteady_functions(
     Ok(refusals)
 }
 
-/// The other tables that the views read, also through a plain view or a Distributed table.
+/// The tables that any view reads besides its own source, also through a plain view or a Distributed table.
 pub(super) async fn lookups(scene: &Scene<'_, impl RebuildPort>) -> Result<Vec<TableName>, Finding> {
     let (port, names) = (scene.port, &scene.request.names);
     let own = sources::request(names, scene.variant.routes());
     let mut readers = Vec::from_iter(scene.snapshot.among(&own.others).iter().map(|(_, it)| (*it).clone()));
-    let mut seen = BTreeSet::from_iter([own.others, own.sources, vec![own.target]].concat());
+    let mut seen = BTreeSet::from_iter([own.others, vec![own.target]].concat());
     seen.extend(scene.variant.routes().iter().filter_map(|it| it.through.clone()));
     let mut found = BTreeSet::new();
+    let joined_by = |reader: &Table| {
+        let source = scene.variant.routes().iter().find(|it| it.view == reader.name).map(|it| &it.source);
+        query::tables(&reader.create_query).into_iter().filter(move |it| Some(it) != source)
+    };
     loop {
-        let named = readers.iter().flat_map(|it| query::tables(&it.create_query));
+        let named = readers.iter().flat_map(joined_by);
         let ask = SnapshotRequest::without_parts(names, named.filter(|it| seen.insert(it.clone())).collect());
         if ask.others.is_empty() {
             return Ok(found.into_iter().collect());
