@@ -9,44 +9,27 @@ use crate::driver::rebuild::reader::Reader;
 use crate::driver::rebuild::stop::waits;
 use crate::observation::parts::{Part, Parts};
 use crate::rebuild::chunk::Chunk;
-use crate::sql::parse::TableName;
+use crate::rebuild::method::Method;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
 use std::collections::BTreeMap;
 
-/// The tables that a view joins, while one of its chunks is copied.
-pub(super) struct Lookups<'a> {
-    tables: &'a [TableName],
-    /// This time of the servers' clocks is before the chunk.
-    since_ms: u64,
+/// Fails if a row policy now hides rows of a table that a view joins.
+pub(super) async fn check_lookups(port: &impl RebuildPort, method: &Method) -> Result<(), Finding> {
+    let Some(feed) = method.feed.as_ref().filter(|it| !it.lookups.is_empty()) else { return Ok(()) };
+    port.filtered(&feed.lookups).await?.map_or(Ok(()), |table| Err(hidden_rows(&table)))
 }
 
-impl<'a> Lookups<'a> {
-    /// Fails if a row policy hides some of their rows. It gives `None` if nothing is joined.
-    pub(super) async fn check(round: &Round<'a, '_, impl RebuildPort>) -> Result<Option<Self>, Finding> {
-        let Some(feed) = round.method.feed.as_ref().filter(|it| !it.lookups.is_empty()) else {
-            return Ok(None);
-        };
-        let since_ms = round.copiers.iter().map(|it| it.server.now_ms).min().unwrap_or(0);
-        let lookups = Self { tables: &feed.lookups, since_ms };
-        lookups.check_visible(round.run.port).await?;
-        Ok(Some(lookups))
+/// Fails if the query logs show that such a policy may have come and gone during this round.
+pub(super) async fn check_logged_policies(round: &Round<'_, '_, impl RebuildPort>) -> Result<(), Finding> {
+    let Some(feed) = round.method.feed.as_ref().filter(|it| !it.lookups.is_empty()) else { return Ok(()) };
+    let since_ms = round.copiers.iter().map(|it| it.server.now_ms).min().unwrap_or(0);
+    flush(round.run.port).await?;
+    if round.run.port.policies_changed(&feed.lookups, since_ms).await? {
+        let message = "a chunk is copied again, because a change of a row policy, role or user may have hidden rows of a joined table; if this repeats, postpone such changes until the switch";
+        return Err(waits(Rule::Y12, message));
     }
-
-    /// Fails if a policy may have hidden rows since the first check. Only the query logs show one that has come and gone.
-    pub(super) async fn check_again(self, port: &impl RebuildPort) -> Result<(), Finding> {
-        self.check_visible(port).await?;
-        flush(port).await?;
-        if port.policies_changed(self.tables, self.since_ms).await? {
-            let message = "a chunk is copied again, because a row policy, a role or a user has changed while it read a joined table; if that keeps coming, stop it until the switch";
-            return Err(waits(Rule::Y12, message));
-        }
-        Ok(())
-    }
-
-    async fn check_visible(&self, port: &impl RebuildPort) -> Result<(), Finding> {
-        port.filtered(self.tables).await?.map_or(Ok(()), |table| Err(hidden_rows(&table)))
-    }
+    Ok(())
 }
 
 /// Whether the checksum has counted all stored rows of each part of the chunk, or of the part into which that had merged.

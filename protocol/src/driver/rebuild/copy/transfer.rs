@@ -3,7 +3,7 @@
 //! The proof compares two checksums: one of the chunk, which is read beside the INSERT, and one of the parts that the INSERT has added.
 //! Between two MergeTree tables the comparison (Y-15) covers every row, so most of their chunks need no checksums.
 
-use super::policies::{Lookups, has_seen_every_row};
+use super::policies::{check_logged_policies, check_lookups, has_seen_every_row};
 use super::round::Round;
 use crate::driver::rebuild::copier::Copier;
 use crate::driver::rebuild::failure::{Failure, result_of};
@@ -73,12 +73,11 @@ pub(super) async fn copy_and_prove(
             Err(failure) => return Err(round.failed("the copy", *group, chunk, failure).await),
         }
     }
-    let lookups = Lookups::check(round).await?;
+    check_lookups(round.run.port, round.method).await?;
     let begun_ms = round.run.now_ms();
     let read = copy(round, &transfers).await?;
-    if let Some(lookups) = lookups {
-        lookups.check_again(round.run.port).await?;
-    }
+    check_lookups(round.run.port, round.method).await?;
+    check_logged_policies(round).await?;
     let bytes = prove(round, &transfers, &read).await?;
     round.pace.copied(bytes, begun_ms, round.run.now_ms());
     Ok(())
