@@ -283,6 +283,7 @@ impl Backfill<'_> {
             zones: view.zones.clone(),
         };
         let sharding = view.through.as_ref().map(|(_, it)| it.clone()).filter(|it| it.weights.len() > 1);
+        self.refusals.extend(overflow::objection(&tokens, select).map(|why| refused(name, why)));
         self.check_columns(view, &mapping, &feed);
         self.check_the_split(grouping, &mapping, &feed);
         Ok(Method {

@@ -3,7 +3,7 @@
 
 use super::grouping::Grouping;
 use super::query::{called, outer};
-use super::select::ALIASES_DEEP;
+use super::select::{ALIASES_DEEP, Select};
 use crate::rebuild::aggregates::{NARROW_INTEGERS, NarrowSum, is_state, plain};
 use crate::rebuild::mapping::{Inserted, Mapping};
 use crate::rebuild::method::Method;
@@ -35,10 +35,10 @@ pub(super) fn guarded_query(text: &str, grouping: &Grouping<'_>) -> String {
         {
             lambda_end = lambda_end.max(at + split_list(arguments)[0].len());
         }
-        if let Some(Widened { function, finalize }) = Widened::of(&tokens[at..]) {
+        if let Some(Widened { function, merges_states }) = Widened::of(&tokens[at..]) {
             edits.insert((spans[at].start, spans[at].end), function);
-            if let Some((finalize, arguments)) = finalize.zip(parenthesised(&tokens[at + 1..])) {
-                edits.extend(around_argument(at, split_list(arguments)[0], finalize, ")"));
+            if let Some(arguments) = parenthesised(&tokens[at + 1..]).filter(|_| merges_states) {
+                edits.extend(around_argument(at, split_list(arguments)[0], "finalizeAggregation(", ")"));
             }
         }
         let Some((value, data_type)) = conversion(&tokens[at..]) else { continue };
@@ -99,33 +99,42 @@ fn is_summed_integer(table: &Side, column: &Column) -> bool {
 struct Widened {
     /// It adds in 64 bits.
     function: String,
-    /// States would wrap while they merge. This opens a call around them, so that the new function gets the value of each.
-    finalize: Option<&'static str>,
+    /// States would wrap while they merge, so the new function gets the value of each.
+    merges_states: bool,
 }
 
 impl Widened {
     /// Reads the call with which the tokens begin. One that gives a state must keep its function.
     fn of(tokens: &[Token]) -> Option<Self> {
         let (sum, combinators) = called(tokens)?.split_once("WithOverflow")?;
-        if combinators.replace("SimpleState", "").contains("State") {
-            return None;
-        }
-        let Some((of_state, of_call)) = combinators.split_once("Merge") else {
-            return Some(Self { function: identifier(&format!("{sum}{combinators}")), finalize: None });
+        let (combinators, merges_states) = match combinators.split_once("Merge") {
+            None if !gives_a_state(combinators) => (combinators, false),
+            // Before `Merge`, these have only chosen what went into the state.
+            Some(("" | "If" | "Array", of_call @ ("" | "If"))) => (of_call, true),
+            _ => return None,
         };
-        // These two have only chosen what went into the state. With others, such as `Distinct`, a state is more than its value.
-        let of_state = of_state.replace("If", "").replace("Array", "");
-        let finalize = Some(if of_call.contains("Map") {
-            "mapApply((__key, __state) -> (__key, finalizeAggregation(__state)), "
-        } else if of_call.contains("Array") || of_call.contains("ForEach") {
-            "arrayMap(__state -> finalizeAggregation(__state), "
-        } else {
-            "finalizeAggregation("
-        });
-        ["", "OrNull", "OrDefault", "ForEach", "Map"]
-            .contains(&of_state.as_str())
-            .then(|| Self { function: identifier(&format!("{sum}{of_state}{of_call}")), finalize })
+        Some(Self { function: identifier(&format!("{sum}{combinators}")), merges_states })
     }
+}
+
+fn gives_a_state(function: &str) -> bool {
+    function.replace("SimpleState", "").contains("State")
+}
+
+/// Why the view is refused if it takes the value of a `sumWithOverflow` that cannot be widened.
+pub(super) fn objection(tokens: &[Token], select: &Select<'_>) -> Option<String> {
+    let wraps = |it: &[Token]| {
+        called(it).is_some_and(|name| name.contains("WithOverflow")) && Widened::of(it).is_none()
+    };
+    (0..tokens.len()).find_map(|at| {
+        let function = called(&tokens[at..])?;
+        let is_unguarded = if function == "finalizeAggregation" {
+            select.reaches(parenthesised(&tokens[at + 1..])?, ALIASES_DEEP + 1, &wraps)
+        } else {
+            wraps(&tokens[at..]) && !gives_a_state(function)
+        };
+        is_unguarded.then(|| format!("{function} could overflow unnoticed in a larger batch; use states of sum instead of sumWithOverflow"))
+    })
 }
 
 /// The value and the type, if the tokens begin with `toType(value)`, `CAST(value, 'Type')` or one of their variants.

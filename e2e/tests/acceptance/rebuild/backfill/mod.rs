@@ -48,6 +48,7 @@ pub const CASES: &[Case] = &[
     }),
     case("backfill_of_narrow_sums", ONE_SERVER, |s| Box::pin(overflow::narrow_sums(s))),
     case("backfill_that_joins_kept_narrow_sums", ONE_SERVER, |s| Box::pin(overflow::kept_sums(s))),
+    case("backfill_of_unguarded_sums", ONE_SERVER, |s| Box::pin(overflow::unguarded_sums(s))),
     case("backfill_of_narrow_totals", ONE_SERVER, |s| Box::pin(overflow::narrow_totals(s))),
     case("backfill_beside_another_of_its_source", ONE_SERVER, |s| Box::pin(history::shared_source(s))),
     case("backfill_that_would_lose_history", ONE_SERVER, |s| Box::pin(history::lost(s))),

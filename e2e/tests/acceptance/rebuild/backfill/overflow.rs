@@ -15,7 +15,7 @@ struct Total {
 
 const COUNT: Total = Total { engine: "MergeTree", data_type: "UInt8", value: "count()", accept: &[] };
 const SUMMED: Total = Total { engine: "SummingMergeTree", data_type: "UInt64", ..COUNT };
-const TOTALS: [(&str, Total); 12] = [
+const TOTALS: [(&str, Total); 10] = [
     ("column", COUNT),
     (
         "distinct",
@@ -48,21 +48,6 @@ const TOTALS: [(&str, Total); 12] = [
         "filtered_states",
         Total {
             value: "sumWithOverflowIfMergeIf(arrayReduce('sumWithOverflowIfState', [toUInt8(1)], [id >= 0]), id >= 0)",
-            ..COUNT
-        },
-    ),
-    (
-        "array_of_states",
-        Total {
-            value: "sumWithOverflowMergeArray([arrayReduce('sumWithOverflowState', [toUInt8(id >= 0)])])",
-            ..COUNT
-        },
-    ),
-    (
-        "map_of_states",
-        Total {
-            value: "sumWithOverflowMergeMap(map(1, arrayReduce('sumWithOverflowState', [toUInt8(id >= 0)])))[1]",
-            accept: &["OtherBatches"],
             ..COUNT
         },
     ),
@@ -137,6 +122,34 @@ async fn summed(trial: &Trial<'_>, sum: &Sum) -> Result<()> {
     };
     has_outcome(&status, &["Succeeded"])?;
     trial.has_rows("SELECT * EXCEPT site FROM {table} FINAL", &format!("SELECT {merged}")).await
+}
+
+/// No guard can see these sums wrap, so the view is refused until it uses `sum`.
+// proves: Y-12
+pub async fn unguarded_sums(s: &mut Stage) -> Result<()> {
+    s.allow_rebuilds(|_| {}).await?;
+    let values = [
+        (
+            "distinct",
+            "sumWithOverflowDistinctMerge(arrayReduce('sumWithOverflowDistinctState', [toUInt8(id)]))",
+        ),
+        ("finalized", "finalizeAggregation(sumWithOverflowState(toUInt8(id)))"),
+    ];
+    play_selected(s, values, async |trial, value| {
+        let table = Table { columns: "ids UInt64", engine: "MergeTree", keys: "ORDER BY tuple()" };
+        let query = format!("SELECT {value} AS ids FROM {{table}}_raw");
+        trial.create_rollup(table, SOURCE).await?;
+        trial.sql(&format!("INSERT INTO {{table}}_raw {}", page_views(0, 100))).await?;
+        trial.create_views("", &[&query]).await?;
+        trial.start_with_only(json!({"backfill": {}, "accept": ["OtherBatches"]})).await?;
+        stops_with(&trial.outcome().await?, "Blocked", "instead of sumWithOverflow")?;
+        trial
+            .sql(&format!("ALTER TABLE {{table}}_view0 MODIFY QUERY {}", query.replace("WithOverflow", "")))
+            .await?;
+        has_outcome(&trial.ending().await?, &["Succeeded"])?;
+        trial.has_rows("SELECT sum(ids) FROM {table}", "SELECT sum(id) FROM {table}_raw").await
+    })
+    .await
 }
 
 /// The new key joins the two sums of a kept partition, which fit their column together or do not.
