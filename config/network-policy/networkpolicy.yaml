@@ -7,7 +7,7 @@ metadata:
   labels:
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.4"
+    app.kubernetes.io/version: "0.1.5"
 spec:
   podSelector:
     matchLabels:

@@ -5,10 +5,10 @@ kind: ClusterRole
 metadata:
   name: publisher
   labels:
-    helm.sh/chart: publication-operator-0.1.4
+    helm.sh/chart: publication-operator-0.1.5
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.4"
+    app.kubernetes.io/version: "0.1.5"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
@@ -66,10 +66,10 @@ kind: ClusterRoleBinding
 metadata:
   name: publisher
   labels:
-    helm.sh/chart: publication-operator-0.1.4
+    helm.sh/chart: publication-operator-0.1.5
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.4"
+    app.kubernetes.io/version: "0.1.5"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -88,10 +88,10 @@ metadata:
   name: publisher-secrets
   namespace: "platform"
   labels:
-    helm.sh/chart: publication-operator-0.1.4
+    helm.sh/chart: publication-operator-0.1.5
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.4"
+    app.kubernetes.io/version: "0.1.5"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [""]
@@ -109,10 +109,10 @@ metadata:
   name: publisher-secrets
   namespace: "platform-test"
   labels:
-    helm.sh/chart: publication-operator-0.1.4
+    helm.sh/chart: publication-operator-0.1.5
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.4"
+    app.kubernetes.io/version: "0.1.5"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [""]
@@ -130,10 +130,10 @@ metadata:
   name: publisher-leader-election
   namespace: "data-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.4
+    helm.sh/chart: publication-operator-0.1.5
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.4"
+    app.kubernetes.io/version: "0.1.5"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [coordination.k8s.io]
@@ -153,10 +153,10 @@ metadata:
   name: publisher-secrets
   namespace: "platform"
   labels:
-    helm.sh/chart: publication-operator-0.1.4
+    helm.sh/chart: publication-operator-0.1.5
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.4"
+    app.kubernetes.io/version: "0.1.5"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -175,10 +175,10 @@ metadata:
   name: publisher-secrets
   namespace: "platform-test"
   labels:
-    helm.sh/chart: publication-operator-0.1.4
+    helm.sh/chart: publication-operator-0.1.5
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.4"
+    app.kubernetes.io/version: "0.1.5"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -197,10 +197,10 @@ metadata:
   name: publisher-leader-election
   namespace: "data-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.4
+    helm.sh/chart: publication-operator-0.1.5
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.4"
+    app.kubernetes.io/version: "0.1.5"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -219,10 +219,10 @@ metadata:
   name: publisher-metrics
   namespace: "data-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.4
+    helm.sh/chart: publication-operator-0.1.5
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.4"
+    app.kubernetes.io/version: "0.1.5"
     app.kubernetes.io/managed-by: Helm
 spec:
   # Each pod is scraped, none is balanced.
@@ -244,10 +244,10 @@ metadata:
   name: publisher
   namespace: "data-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.4
+    helm.sh/chart: publication-operator-0.1.5
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.4"
+    app.kubernetes.io/version: "0.1.5"
     app.kubernetes.io/managed-by: Helm
 spec:
   replicas: 2
@@ -263,8 +263,8 @@ spec:
         app.kubernetes.io/instance: publication-operator
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: publication-operator
-        app.kubernetes.io/version: 0.1.4
-        helm.sh/chart: publication-operator-0.1.4
+        app.kubernetes.io/version: 0.1.5
+        helm.sh/chart: publication-operator-0.1.5
         istio.io/dataplane-mode: none
         kuma.io/sidecar-injection: disabled
         sidecar.istio.io/inject: "false"
@@ -346,7 +346,7 @@ spec:
               memory: 64Mi
 
 ---
-# publication-operator 0.1.4 is installed in namespace data-system. Next steps:
+# publication-operator 0.1.5 is installed in namespace data-system. Next steps:
 #
 # 1. Wait for the operator to start.
 #
