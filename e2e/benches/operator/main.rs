@@ -41,6 +41,7 @@ async fn main() -> Result<()> {
         ("dbt", dbt::measure().boxed_local()),
         ("placement", placement::measure().boxed_local()),
         ("rebuild", rebuild::measure().boxed_local()),
+        ("small", rebuild::small::measure().boxed_local()),
         ("busy", rebuild::busy::measure().boxed_local()),
         ("held", rebuild::held::measure().boxed_local()),
         ("backfill", rebuild::backfill::measure().boxed_local()),

@@ -204,20 +204,26 @@ impl Status {
     }
 }
 
-pub async fn create_rebuild(env: &Environment, target: &str, mut spec: Value) -> Result<String> {
-    let name = target.replace('_', "-");
+fn object_name(target: &str) -> String {
+    target.replace('_', "-")
+}
+
+pub fn manifest(target: &str, mut spec: Value) -> Value {
     spec["clusterRef"] = json!({"name": CLUSTER_OBJECT, "namespace": PLATFORM});
     spec["database"] = json!(DATABASE);
     spec["target"] = json!(target);
     spec["candidate"] = json!(format!("{target}__pub_new"));
-    let manifest = json!({
+    json!({
         "apiVersion": "clickhouse.dpone.dev/v1alpha1",
         "kind": "TableRebuild",
-        "metadata": {"name": name, "namespace": SPACE},
+        "metadata": {"name": object_name(target), "namespace": SPACE},
         "spec": spec,
-    });
-    env.control_plane.create(Kind::Rebuild, SPACE, manifest).await?;
-    Ok(name)
+    })
+}
+
+pub async fn create_rebuild(env: &Environment, target: &str, spec: Value) -> Result<String> {
+    env.control_plane.create(Kind::Rebuild, SPACE, manifest(target, spec)).await?;
+    Ok(object_name(target))
 }
 
 /// The time is from creating the object to `Succeeded`.

@@ -6,6 +6,7 @@ pub mod held;
 mod live;
 pub mod rebalance;
 mod shape;
+pub mod small;
 
 use std::time::Instant;
 

@@ -1,0 +1,49 @@
+//! What a rebuild costs whatever the size of its table.
+
+use publication_e2e::cluster::PUBLISHER;
+use publication_e2e::error::Context;
+use publication_e2e::kubernetes::Kind;
+use publication_e2e::{Environment, Result};
+use serde_json::json;
+
+use super::live::{drop_tables, manifest, succeeded};
+use super::shape::{self, Shape};
+use super::{long, start};
+use crate::bed::{self, DATABASE, ROWS, sized};
+use crate::figures::{Figure, ms, percentile};
+
+pub async fn measure() -> Result<Vec<Figure>> {
+    let env = start("small", vec![2]).await?;
+    let mut figures = Vec::new();
+    for shape in [Shape::MergeTree, Shape::Replacing] {
+        let (mut times, mut queries, mut pauses) = (Vec::new(), Vec::new(), Vec::new());
+        for number in 0..sized(5, 1) {
+            let name = format!("{shape:?}{number}").to_lowercase();
+            shape.create(&env, &name, shape.old_key()).await?;
+            shape.create(&env, &format!("{name}__pub_new"), shape.new_key()).await?;
+            long(&env, &shape::load(&name, ROWS)).await?;
+            env.cluster.sql_everywhere(&format!("SYSTEM SYNC REPLICA {DATABASE}.{name}")).await?;
+            let before = queries_so_far(&env).await?;
+            times.push(ms(bed::succeed(&env, Kind::Rebuild, &name, manifest(&name, json!({}))).await?));
+            queries.push(queries_so_far(&env).await? - before);
+            pauses.push(succeeded(&env, &name).await?.pause_ms());
+            drop_tables(&env, &name).await?;
+        }
+        figures.extend([
+            Figure::new(format!("small {shape:?}: rebuild"), "ms", percentile(&times, 0.5)?).goal(4_000.0),
+            Figure::new(format!("small {shape:?}: sent"), "queries", percentile(&queries, 0.5)?).goal(120.0),
+            Figure::new(format!("small {shape:?}: pause"), "ms", percentile(&pauses, 0.5)?).goal(500.0),
+        ]);
+    }
+    Ok(figures)
+}
+
+/// Counts the requests of the operator's two users to all servers.
+async fn queries_so_far(env: &Environment) -> Result<f64> {
+    env.cluster.sql_everywhere("SYSTEM FLUSH LOGS").await?;
+    let count = format!(
+        "SELECT count() FROM clusterAllReplicas(main, system.query_log) \
+         WHERE user IN ('{PUBLISHER}', 'rebuilder') AND is_initial_query AND http_method > 0 AND type != 'QueryStart'"
+    );
+    long(env, &count).await?.trim().parse().context("the query log")
+}
