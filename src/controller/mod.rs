@@ -234,13 +234,14 @@ async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
     let cluster_stream = changes(at, cluster_writer, undecodable(), ready.caches(), |c: &ExtendedCluster| {
         spec_hash(c, cluster::lost_its_finalizer(c).then_some("unguarded"))
     });
-    let publication_stream = changes(
-        at,
-        publication_writer,
-        shared.caches.undecodable.clone(),
-        ready.caches(),
-        requests::watching::<ExtendedPublication>(&shared),
-    );
+    let publication_stream =
+        changes(at, publication_writer, shared.caches.undecodable.clone(), ready.caches(), {
+            let (wake, hash) = (shared.wake.clone(), requests::watching::<ExtendedPublication>(&shared));
+            move |publication| {
+                rebuild::wake_if_awaited(publication, &wake);
+                hash(publication)
+            }
+        });
     let verdict_stream = changes(at, verdict_writer, undecodable(), ready.caches(), |v: &ExtendedVerdict| {
         intent_hash(v, None)
     });
@@ -287,7 +288,7 @@ async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
     // A plan writes nothing, and the upkeep finishes a prune that has taken its record.
     let for_plans = running::answer_each(&shared, plan::reconcile, stop_clusters.clone());
     let for_prunes = running::answer_each(&shared, prune::reconcile::reconcile, stop_clusters.clone());
-    let for_rebuilds = rebuild::run(Arc::clone(&shared), woken.paused, stop_clusters.clone());
+    let for_rebuilds = rebuild::run(Arc::clone(&shared), woken.rebuilds, woken.paused, stop_clusters.clone());
     let for_requests = requests::run(Arc::clone(&shared), stop_clusters.clone());
     let config = Config::default().concurrency(CONCURRENCY);
     let controller = Controller::for_stream(cluster_stream, clusters)

@@ -3,7 +3,9 @@
 use super::claims::Claims;
 use super::queues::Queues;
 use super::set_cache::SetCache;
-use crate::api::{ExtendedCluster, ExtendedPublication, ExtendedSet, PublicationApproval, table_of_set};
+use crate::api::{
+    ExtendedCluster, ExtendedPublication, ExtendedSet, PublicationApproval, TableRebuild, table_of_set,
+};
 use crate::environment::now;
 use crate::kubernetes::leader::Term;
 use crate::kubernetes::refused::Refused;
@@ -123,6 +125,7 @@ pub(crate) struct Wakeups {
     sets: UnboundedSender<WokenSet>,
     placements: UnboundedSender<ObjectRef<ExtendedCluster>>,
     paused: UnboundedSender<ObjectRef<ExtendedCluster>>,
+    rebuilds: UnboundedSender<ObjectRef<TableRebuild>>,
 }
 
 /// The receiving ends of [`Wakeups`].
@@ -133,6 +136,7 @@ pub(crate) struct Woken {
     pub(crate) approvals: UnboundedReceiver<ObjectRef<PublicationApproval>>,
     pub(crate) placements: UnboundedReceiver<ObjectRef<ExtendedCluster>>,
     pub(crate) paused: UnboundedReceiver<ObjectRef<ExtendedCluster>>,
+    pub(crate) rebuilds: UnboundedReceiver<ObjectRef<TableRebuild>>,
     pub(crate) sets: UnboundedReceiver<WokenSet>,
 }
 
@@ -148,7 +152,7 @@ impl Wakeups {
     pub(crate) fn channels() -> (Self, Woken) {
         let (publications, after_verdict, clusters) = (unbounded(), unbounded(), unbounded());
         let (approvals, sets) = (unbounded(), unbounded());
-        let (placements, paused) = (unbounded(), unbounded());
+        let (placements, paused, rebuilds) = (unbounded(), unbounded(), unbounded());
         (
             Self {
                 publications: publications.0,
@@ -158,6 +162,7 @@ impl Wakeups {
                 sets: sets.0,
                 placements: placements.0,
                 paused: paused.0,
+                rebuilds: rebuilds.0,
             },
             Woken {
                 publications: publications.1,
@@ -167,6 +172,7 @@ impl Wakeups {
                 sets: sets.1,
                 placements: placements.1,
                 paused: paused.1,
+                rebuilds: rebuilds.1,
             },
         )
     }
@@ -211,6 +217,10 @@ impl Wakeups {
     /// Y-7: a rebuild has paused tables of this cluster at some time, and may have left them so.
     pub(crate) fn paused(&self, cluster: ObjectRef<ExtendedCluster>) {
         let _ = self.paused.unbounded_send(cluster);
+    }
+
+    pub(crate) fn rebuild(&self, object: ObjectRef<TableRebuild>) {
+        let _ = self.rebuilds.unbounded_send(object);
     }
 
     /// A publication saw something else than the cluster's status says.

@@ -6,6 +6,8 @@ mod reconcile;
 mod report;
 pub(super) mod status;
 
+pub(super) use reconcile::wake_if_awaited;
+
 use super::per_object::PerObject;
 use super::running::drive;
 use super::shared::Shared;
@@ -35,6 +37,7 @@ struct Context {
 /// Runs until `stop`, and until no pass has writers paused. `paused` gives the clusters whose control table has seen a pause.
 pub(super) async fn run(
     shared: Arc<Shared>,
+    woken: impl Stream<Item = ObjectRef<TableRebuild>> + Send + 'static,
     paused: impl Stream<Item = ObjectRef<ExtendedCluster>>,
     stop: impl Future<Output = ()> + Send + Sync + 'static,
 ) {
@@ -50,6 +53,7 @@ pub(super) async fn run(
     });
     let controller = Controller::for_stream(stream, rebuilds)
         .with_config(Config::default().concurrency(CONCURRENCY))
+        .reconcile_on(woken)
         .graceful_shutdown_on(stop);
     let reconciling = drive(controller, reconcile::reconcile, Arc::clone(&ctx), &ctx.shared);
     let adopting = paused.for_each_concurrent(None, |cluster| orphan::adopt(&ctx.shared, cluster));

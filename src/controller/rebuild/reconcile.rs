@@ -8,6 +8,7 @@ use crate::cluster_access::credentials::{Asker, connect};
 use crate::cluster_access::{no_cluster, rebuild};
 use crate::controller::log;
 use crate::controller::prune::mentions::mark_pruned;
+use crate::controller::shared::Wakeups;
 use crate::kubernetes::writes::{
     Finalizer, Guarded, MANAGER, Version, has_finalizer, set_finalizer, strict_post,
 };
@@ -43,7 +44,8 @@ pub(super) async fn reconcile(object: Arc<TableRebuild>, ctx: Arc<Context>) -> k
 
 async fn reconciled(object: &TableRebuild, ctx: &Context) -> kube::Result<Action> {
     let (shared, uid) = (&ctx.shared, object.uid().unwrap_or_default());
-    if !shared.caches.ready.is_ready() || shared.stop.is_set() {
+    // A rebuild that is woken as it ends must not run again on the cache's older object.
+    if !shared.caches.ready.is_ready() || shared.stop.is_set() || shared.caches.written.is_ahead_of(object) {
         return Ok(shared.caches.retry());
     }
     let reporter = Reporter::new(object, ctx);
@@ -199,6 +201,15 @@ async fn run(
         Some(report) => report,
         None => Report::Again(0, None),
     })
+}
+
+/// Starts a pass of the rebuild as soon as the cache shows that its publication waits for it.
+pub(in crate::controller) fn wake_if_awaited(publication: &ExtendedPublication, wake: &Wakeups) {
+    if let Some(rebuild) = &publication.additions().rebuild
+        && matches!(readiness(Some(publication)), Readiness::Admissible | Readiness::Ready)
+    {
+        wake.rebuild(ObjectRef::new(&rebuild.name).within(&publication.namespace().unwrap_or_default()));
+    }
 }
 
 fn readiness(publication: Option<&ExtendedPublication>) -> Readiness {

@@ -44,14 +44,18 @@ impl<'a> Reporter<'a> {
         self.shown().as_ref().or(self.object.status.as_ref()).is_some_and(|it| it.completion_time.is_some())
     }
 
-    /// True if the record has reached another stage. `Paused` is no news for the publication, whose reads would prolong the pause.
+    /// True if the record has reached a stage that is news for the publication. That waits for the copy from the start, and its
+    /// reads would prolong a pause that is not sealed yet.
     pub(super) fn note(&self, view: &View) -> bool {
         let stage = |view: &View| view.record.as_ref().map(|record| record.stage);
         let (before, _) = self.latest.send_replace((view.clone(), Instant::now()));
         if stage(view) == Some(Stage::Paused) && !self.shows_the_pause() {
             self.pausing.notify_one();
         }
-        before.record.is_some() && stage(&before) != stage(view) && stage(view) != Some(Stage::Paused)
+        match (stage(&before), stage(view)) {
+            (None, _) | (Some(Stage::Pending), Some(Stage::Copying)) | (_, Some(Stage::Paused)) => false,
+            (before, now) => before != now,
+        }
     }
 
     pub(super) async fn show(&self, view: &View, report: &Report) -> kube::Result<()> {

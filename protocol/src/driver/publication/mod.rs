@@ -140,7 +140,8 @@ impl Driver {
     pub fn needs_activity(&self) -> bool {
         match &self.stage {
             Stage::Admitting(Admitting { facts, .. }) | Stage::LastCheck(LastCheck::Tables { facts, .. }) => {
-                facts.members.is_none()
+                // Y-6: a rebuild deals with the writers itself.
+                facts.members.is_none() && self.pass.terms.rebuild.is_none()
             }
             Stage::NewTableCheck(check) => check.needs_activity(),
             _ => false,

@@ -25,6 +25,8 @@ use first_look::FirstLook;
 const BLOCKED_DOUBLINGS_MAX: u32 = 11;
 /// The end of the queries and a new approval both start a pass, so polling is only for a candidate that changes.
 const POLL_MS_MIN: u64 = 2_000;
+/// A rebuild starts a pass of its publication whenever it gets further, so polling is only for tables that change.
+const REBUILD_POLL_MS_MIN: u64 = 5_000;
 
 /// What a pass keeps of its admission.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
@@ -86,6 +88,11 @@ impl Admitting {
             }
             (Stage::Placement | Stage::Tables | Stage::Age, _) => Confirming::before_ending(findings),
             (Stage::Checks, _) if found.audit.is_some() => wait_for_checks(pass, findings, tick),
+            (Stage::Rebuild, _) if findings.iter().all(|it| it.severity == Severity::Wait) => {
+                pass.memory.trouble_since = None;
+                let pause = pass.memory.backoff(BACKOFF_DOUBLINGS_MAX, &tick.random).max(REBUILD_POLL_MS_MIN);
+                Then::end(End::Waiting, findings, Requeue::AfterMs(pause))
+            }
             _ => Then::Trouble(findings),
         }
     }
