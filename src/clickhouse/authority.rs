@@ -43,6 +43,15 @@ impl Authority {
         };
         Ok((server, decode(rows, key, database)?))
     }
+
+    /// Like [`ControlTable::read_exact`], on whichever server the endpoint reaches.
+    pub(super) async fn read_at(
+        &self,
+        endpoint: &Endpoint,
+        key: &str,
+    ) -> Option<(ServerUuid, Option<VersionedRow>)> {
+        self.slot(endpoint, key, sql::slot_and_binding).await.ok().map(|(server, seen)| (server, seen.row))
+    }
 }
 
 /// What one member shows of a slot and of the facade that it is in.
@@ -70,8 +79,7 @@ impl ControlTable for Authority {
     }
 
     async fn read_exact(&self, server: &ServerUuid, key: &str) -> Option<(ServerUuid, Option<VersionedRow>)> {
-        let endpoint = self.connection.endpoint_of(server).await?;
-        self.slot(endpoint, key, sql::slot_and_binding).await.ok().map(|(server, seen)| (server, seen.row))
+        self.read_at(self.connection.endpoint_of(server).await?, key).await
     }
 
     async fn mutate(&self, server: &ServerUuid, mutation: &Mutation) -> MutationAnswer {

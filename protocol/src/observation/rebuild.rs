@@ -40,6 +40,8 @@ pub struct SnapshotRequest {
     pub parts_of: Vec<String>,
     /// Further tables that are read with their parts.
     pub sources: Vec<TableName>,
+    /// Whether to look for detached parts of those tables too, for which a server lists a folder on each disk.
+    pub with_detached: bool,
     /// A server that hangs must not delay the others by a whole read timeout.
     pub hurried: bool,
 }
@@ -49,7 +51,14 @@ impl SnapshotRequest {
     pub fn of(names: &Names) -> Self {
         let target = TableName { database: names.database.clone(), table: names.target.clone() };
         let parts_of = vec![names.target.clone(), names.candidate.clone()];
-        Self { target, others: Vec::new(), parts_of, sources: Vec::new(), hurried: false }
+        Self {
+            target,
+            others: Vec::new(),
+            parts_of,
+            sources: Vec::new(),
+            with_detached: false,
+            hurried: false,
+        }
     }
 
     /// Reads only the definitions, also those of these other tables.
@@ -140,7 +149,7 @@ pub struct Table {
     pub keeper_path: Option<String>,
     /// An ALTER of it goes through its database's log, to every server.
     pub in_replicated_database: bool,
-    /// One of the partitions from which a user has detached parts.
+    /// One of the partitions from which a user has detached parts, if the request asks for them.
     pub detached_partition: Option<String>,
     pub parts: Parts,
 }

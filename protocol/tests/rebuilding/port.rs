@@ -19,6 +19,7 @@ use publication_protocol::ports::{
     Catalog, ControlTable, Environment, MembersAnswer, MembersAsk, ReadFailure,
 };
 use publication_protocol::preflight::{PreflightAnswer, PreflightAsk};
+use publication_protocol::record::VersionedRow;
 use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::rebuild::{
     Background, Both, Change, Column, Comparison, Description, Effort, Logged, Method, Mutation, Occupant,
@@ -274,6 +275,10 @@ impl RebuildPort for Ports {
 
     fn catalog(&self) -> &(impl Catalog + Sync) {
         self
+    }
+
+    async fn read_on_first(&self, key: &str) -> Option<(ServerUuid, Option<VersionedRow>)> {
+        self.worker.read_exact(&uuid(0), key).await
     }
 
     async fn has_table_setting(&self, _: &str) -> bool {

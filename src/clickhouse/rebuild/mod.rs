@@ -29,6 +29,7 @@ use publication_protocol::authority::local::LocalOutcome;
 use publication_protocol::finding::Finding;
 use publication_protocol::identity::{Names, Random, ServerUuid};
 use publication_protocol::ports::{Catalog, ControlTable, Ddl, Environment, ReadFailure, Silence};
+use publication_protocol::record::VersionedRow;
 use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::rebuild::{
     Background, Both, Change, Column, Comparison, Description, Effort, Ends, Logged, Method, Mutation,
@@ -45,6 +46,8 @@ use std::time::Duration;
 const LONG: Duration = Duration::from_secs(7 * 86_400);
 /// An ALTER that waits for a lock holds up a pause.
 const ALTER_WAIT: Duration = Duration::from_secs(10);
+/// If the first server has not read the record by then, the pass asks which servers answer.
+const FIRST_SERVER_WAIT: Duration = Duration::from_secs(1);
 /// The server itself gives up after this time.
 const FLUSH_WAIT: Duration = Duration::from_secs(180);
 
@@ -167,10 +170,12 @@ impl Servers<'_> {
         endpoint: &Endpoint,
         read: Inner,
     ) -> Result<Option<Vec<T>>, Finding> {
-        if self.rows::<(String,)>(endpoint, sql::has_query_log()).await?.1.is_empty() {
-            return Ok(None);
-        }
-        Ok(Some(self.rows(endpoint, read).await?.1))
+        let failure = match self.rows(endpoint, read).await {
+            Ok((_, rows)) => return Ok(Some(rows)),
+            Err(failure) => failure,
+        };
+        let (_, logs) = self.rows::<(String,)>(endpoint, sql::has_query_log()).await?;
+        if logs.is_empty() { Ok(None) } else { Err(failure) }
     }
 
     /// The same for each server.
@@ -272,6 +277,11 @@ impl RebuildPort for Servers<'_> {
 
     fn catalog(&self) -> &(impl Catalog + Sync) {
         &self.catalog
+    }
+
+    async fn read_on_first(&self, key: &str) -> Option<(ServerUuid, Option<VersionedRow>)> {
+        let read = self.control.read_at(self.connection.endpoints().first()?, key);
+        tokio::time::timeout(FIRST_SERVER_WAIT, read).await.ok()?
     }
 
     async fn output(&self, server: &ServerUuid, query: &str) -> Result<Vec<Column>, QueryError> {

@@ -37,7 +37,7 @@ pub(super) async fn audit(
     let parts_of = Vec::from_iter(tables.iter().map(|(_, table)| table.name.table.clone()));
     sync(run.port, tables).await?;
     let old_table = parts_of.first().cloned().unwrap_or_else(|| "the old table, which is gone,".to_owned());
-    let ask = SnapshotRequest { parts_of, ..SnapshotRequest::of(&record.names) };
+    let ask = SnapshotRequest { parts_of, with_detached: true, ..SnapshotRequest::of(&record.names) };
     let snapshot = run.port.snapshot(&ask).await.whole()?;
     let tables = old_tables(record, &snapshot);
     let was_altered = tables.iter().any(|(_, table)| !record.designs.contains(&table.design()));

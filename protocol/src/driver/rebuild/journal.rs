@@ -1,14 +1,15 @@
 //! Reads and writes a rebuild's record by CAS (C-2, C-3), and sends the statements that a write allows.
 
 use super::port::{Order, QUERY_PREFIX, RebuildPort, Statement};
+use super::request::Request;
 use super::stop::{Step, Stop};
 use crate::authority::Mutation;
 use crate::authority::local::LocalOutcome;
 use crate::driver::cas;
 use crate::driver::ports::ControlTable;
-use crate::observation::rebuild::TableSnapshot;
+use crate::observation::rebuild::SnapshotRequest;
 use crate::observation::unread::read_failures;
-use crate::record::rebuild::{REBUILD_PREFIX, Rebuild};
+use crate::record::rebuild::{REBUILD_PREFIX, Rebuild, rebuild_key};
 use crate::record::{RawRow, VersionedRow};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
@@ -29,7 +30,12 @@ pub(super) struct Journal<'a, P> {
 
 impl<'a, P: RebuildPort> Journal<'a, P> {
     /// On the first server that can read the record.
-    pub(super) async fn open(port: &'a P, snapshot: &TableSnapshot, key: String) -> Step<Self> {
+    pub(super) async fn open(port: &'a P, request: &Request) -> Step<Self> {
+        let key = rebuild_key(request.root, &request.names);
+        if let Some((server, found)) = port.read_on_first(&key).await {
+            return Ok(Self { port, server, key, found, written_ms: None });
+        }
+        let snapshot = port.snapshot(&SnapshotRequest::hurried(&request.names, Vec::new())).await;
         for server in &snapshot.servers {
             if let Some((server, found)) = port.control().read_exact(&server.uuid, &key).await {
                 return Ok(Self { port, server, key, found, written_ms: None });

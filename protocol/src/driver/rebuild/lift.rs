@@ -4,7 +4,7 @@ use super::audit::audit;
 use super::compare::Comparer;
 use super::creation;
 use super::drain::writes;
-use super::fate::{Fate, fence};
+use super::fate::{Fate, fence, read_fate};
 use super::opening::Opening;
 use super::port::{Background, RebuildPort, Statement, Writes};
 use super::restoring::Restoring;
@@ -22,6 +22,9 @@ use crate::types::rule::Rule;
 /// One pass watches a switch for this long.
 const WATCH_MS: u64 = 3_000;
 const LATE_POLL_MS: u64 = 250;
+const RETIRING_POLL_MS: u64 = 100;
+const RETIRING_POLLS: u32 = 5;
+const SWITCHING: &str = "waiting for the publication to switch every replica";
 const PAUSES_KEPT: usize = 16;
 /// The status has room for few warnings.
 const COPIES_NAMED: usize = 5;
@@ -42,6 +45,8 @@ enum Progress {
     Saved,
     /// The workload stays closed, because an ALTER may still pause a table.
     Late,
+    /// Every replica takes inserts again, and the publication has yet to retire the old table.
+    Retiring,
     Waits(&'static str),
 }
 
@@ -66,6 +71,10 @@ impl<P: RebuildPort> Lifting<'_, '_, P> {
                 Progress::Waits(why) if self.run.now_ms() > until_ms => {
                     return Err(waits(Rule::Y6, why).into());
                 }
+                Progress::Retiring if self.run.now_ms() > until_ms => {
+                    return Err(waits(Rule::Y6, SWITCHING).into());
+                }
+                Progress::Retiring => self.wait_until_retired().await?,
                 Progress::Waits(_) => self.run.port.sleep(POLL_MS).await,
             }
         }
@@ -75,6 +84,17 @@ impl<P: RebuildPort> Lifting<'_, '_, P> {
         self.warn_of_copied_pauses().await?;
         self.run.record.finish_lifting();
         self.run.save().await
+    }
+
+    /// Reads only the publication's record for a moment. The tables are then read again in any case, for a late ALTER.
+    async fn wait_until_retired(&self) -> Step<()> {
+        for _ in 0..RETIRING_POLLS {
+            self.run.port.sleep(RETIRING_POLL_MS).await;
+            if read_fate(self.run).await?.0 != Fate::Dispatched {
+                break;
+            }
+        }
+        Ok(())
     }
 
     async fn stop_copies(&self) -> Step<()> {
@@ -111,7 +131,8 @@ impl<P: RebuildPort> Lifting<'_, '_, P> {
         self.note_the_end_of_the_pause(&snapshot, begun.wall_ms).await?;
         let snapshot = snapshot.whole()?;
         match fate {
-            Fate::Dispatched => Ok(Progress::Waits("waiting for the publication to switch every replica")),
+            Fate::Dispatched if self.run.record.paused_ms.is_none() => Ok(Progress::Retiring),
+            Fate::Dispatched => Ok(Progress::Waits(SWITCHING)),
             Fate::Switched if !matches!(self.run.record.ending, Some(Ending::Switched { .. })) => {
                 self.audit_once_idle(&snapshot).await?;
                 Ok(Progress::Waits("auditing the old table, once its running inserts have ended"))
@@ -216,7 +237,7 @@ impl<P: RebuildPort> Lifting<'_, '_, P> {
         }
         let paused = self.run.port.paused_tables().await?;
         // If another rebuild has the turn to pause, these tables may be its own. That rebuild then warns when it ends.
-        if self.run.journal.turn().await?.1.is_none() {
+        if !paused.is_empty() && self.run.journal.turn().await?.1.is_none() {
             let resets = Mark::ALL.map(Mark::setting).join(", ");
             self.run.view.warnings.extend(paused.iter().take(COPIES_NAMED).map(|TableName { database, table }| {
                 format!("{database}.{table} was created from a paused table, and refuses inserts until you run on every replica: ALTER TABLE … RESET SETTING {resets}")

@@ -92,8 +92,7 @@ pub use request::{Readiness, Request, Wish};
 pub use start::plan;
 pub use view::View;
 
-use crate::observation::rebuild::SnapshotRequest;
-use crate::record::rebuild::{Ending, Rebuild, Stage, rebuild_key};
+use crate::record::rebuild::{Ending, Rebuild, Stage};
 use crate::types::finding::{Finding, Severity};
 use copy::CopyState;
 use journal::Journal;
@@ -149,8 +148,7 @@ pub async fn pass(port: &impl RebuildPort, request: &Request, memory: &mut Memor
 }
 
 async fn with_record<P: RebuildPort>(port: &P, request: &Request, memory: &mut Memory) -> Step<Report> {
-    let snapshot = port.snapshot(&SnapshotRequest::hurried(&request.names, Vec::new())).await;
-    let journal = Journal::open(port, &snapshot, rebuild_key(request.root, &request.names)).await?;
+    let journal = Journal::open(port, request).await?;
     let (record, is_new) = match journal.stored()? {
         Some(own) if own.owner.uid == request.owner.uid => (own, false),
         _ if request.wish == Wish::Cancel
@@ -161,7 +159,8 @@ async fn with_record<P: RebuildPort>(port: &P, request: &Request, memory: &mut M
         _ if request.wish == Wish::Lift => return Ok(Report::Again(IDLE_MS, None)),
         Some(other) if other.stage != Stage::Ended => return Ok(Report::Taken(Box::new(other))),
         _ => (
-            start::first_record(port, request, &journal, &mut memory.steps.logs, &mut memory.view).await?,
+            start::first_record(port, request, &journal, &mut memory.steps.surveyor, &mut memory.view)
+                .await?,
             true,
         ),
     };
@@ -187,7 +186,7 @@ async fn with_record<P: RebuildPort>(port: &P, request: &Request, memory: &mut M
         result = Err(Stop::Later(IDLE_MS, None));
     } else if run.record.ending.is_none() && !run.record.stage.may_pause() {
         result = match run.record.creation.clone() {
-            Some(creation) => start::with_own_candidate(&mut run, &creation, &mut steps.logs).await,
+            Some(creation) => start::with_own_candidate(&mut run, &creation, &mut steps.surveyor).await,
             None => steps.advance(&mut run).await,
         };
     }
@@ -204,7 +203,7 @@ async fn with_record<P: RebuildPort>(port: &P, request: &Request, memory: &mut M
             // A log that cannot be read must not keep the rebuild from ending.
             run.view.refused_inserts = steps.refused.until_now(port, &run.record).await.ok();
         }
-    } else if run.view.record.as_ref() != Some(&run.record) {
+    } else if run.is_unsaved() {
         run.save().await?;
     }
     if run.record.stage == Stage::Ended {

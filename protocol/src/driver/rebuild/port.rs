@@ -14,6 +14,7 @@ use crate::rebuild::side::{Column, Structure};
 use crate::rebuild::storage::Storage;
 use crate::rebuild::workload::{Scheduler, Traffic};
 use crate::rebuild::writers::{Profile, Writer};
+use crate::record::VersionedRow;
 use crate::sql::marks::Mark;
 use crate::sql::parse::TableName;
 use crate::types::finding::Finding;
@@ -36,6 +37,11 @@ pub trait RebuildPort: Environment + Sync {
     fn snapshot(&self, ask: &SnapshotRequest) -> impl Future<Output = TableSnapshot> + Send {
         self.catalog().snapshot(ask)
     }
+    /// Reads a row of the control table on the first server, and gives up soon if that hangs.
+    fn read_on_first(
+        &self,
+        key: &str,
+    ) -> impl Future<Output = Option<(ServerUuid, Option<VersionedRow>)>> + Send;
     fn describe(&self, names: &Names, others: &[TableName]) -> impl Reply<Description>;
     /// Y-12: the columns of a query's result, as the `rebuildUser`.
     fn output(&self, server: &ServerUuid, query: &str) -> impl Reply<Vec<Column>, QueryError>;

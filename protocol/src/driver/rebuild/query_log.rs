@@ -111,10 +111,14 @@ impl Refused {
         record: &Rebuild,
     ) -> Result<BTreeMap<String, u64>, Finding> {
         flush(port).await?;
+        let refused = port.refused_inserts(self.until_ms.max(record.started_seconds * 1_000)).await?;
+        let mut by_user = self.by_user.clone();
+        if refused.is_empty() {
+            return Ok(by_user);
+        }
         let inlets =
             Inlets::of(SnapshotRequest::of(&record.names).target, &port.catalog().activity().await.members);
-        let mut by_user = self.by_user.clone();
-        for (query, count) in port.refused_inserts(self.until_ms.max(record.started_seconds * 1_000)).await? {
+        for (query, count) in refused {
             if inlets.entered_by(&query).is_some() {
                 *by_user.entry(query.user).or_default() += count;
             }

@@ -32,6 +32,10 @@ impl<P: RebuildPort> Run<'_, P> {
         Ok(())
     }
 
+    pub(super) fn is_unsaved(&self) -> bool {
+        self.view.record.as_ref() != Some(&self.record)
+    }
+
     /// Lets the controller show the progress while the pass runs.
     pub(super) fn announce(&mut self) {
         self.view.rows_copied =

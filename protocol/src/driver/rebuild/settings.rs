@@ -41,7 +41,9 @@ pub(super) async fn set(
     if changes.is_empty() {
         return Ok(false);
     }
-    run.save().await?;
+    if run.is_unsaved() || !run.journal.is_fresh() {
+        run.save().await?;
+    }
     alter(run, changes).await.map(|()| true)
 }
 

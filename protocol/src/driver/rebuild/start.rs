@@ -4,11 +4,10 @@ use super::creation;
 use super::journal::Journal;
 use super::pair::Pair;
 use super::port::RebuildPort;
-use super::query_log::SurveyedLogs;
 use super::request::Request;
 use super::run::Run;
 use super::stop::{Step, Stop};
-use super::survey::{Survey, first_survey};
+use super::survey::{Survey, Surveyor, first_survey};
 use super::view::View;
 use crate::observation::rebuild::{Both, Table};
 use crate::record::rebuild::{Attempts, Creation, Ending, Group, Proved, Rebuild, Stage, Variant};
@@ -26,7 +25,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The first objection.
 pub async fn plan(port: &impl RebuildPort, request: &Request, view: &mut View) -> Result<(), Finding> {
     let Some(redesign) = &request.definition else {
-        return first_survey(port, request, &mut SurveyedLogs::default(), view).await.map(drop);
+        return first_survey(port, request, &mut Surveyor::default(), view).await.map(drop);
     };
     creation::prepare(port, request, redesign).await?;
     let warning = "the definition was only parsed, because all else needs the new table; apply the object with suspend: true to see all";
@@ -39,7 +38,7 @@ pub(super) async fn first_record<P: RebuildPort>(
     port: &P,
     request: &Request,
     journal: &Journal<'_, P>,
-    logs: &mut SurveyedLogs,
+    surveyor: &mut Surveyor,
     view: &mut View,
 ) -> Result<Rebuild, Finding> {
     check_target(request, journal).await?;
@@ -48,7 +47,7 @@ pub(super) async fn first_record<P: RebuildPort>(
             let creation = creation::prepare(port, request, redesign).await?;
             Ok(Rebuild { creation: Some(creation), ..without_tables(request) })
         }
-        None => with_tables(request, &first_survey(port, request, logs, view).await?),
+        None => with_tables(request, &first_survey(port, request, surveyor, view).await?),
     }
 }
 
@@ -56,14 +55,14 @@ pub(super) async fn first_record<P: RebuildPort>(
 pub(super) async fn with_own_candidate(
     run: &mut Run<'_, impl RebuildPort>,
     creation: &Creation,
-    logs: &mut SurveyedLogs,
+    surveyor: &mut Surveyor,
 ) -> Step<()> {
     check_target(run.request, &run.journal).await?;
     if !creation::create(run, creation).await? {
         run.record.ending = Some(Ending::Unchanged);
         return Ok(());
     }
-    let survey = first_survey(run.port, run.request, logs, run.view).await.map_err(|why| {
+    let survey = first_survey(run.port, run.request, surveyor, run.view).await.map_err(|why| {
         // Only another definition can help, and its object could not start while this one has the record.
         let is_final = matches!(why.code, ErrorCode::CandidateInvalid | ErrorCode::SpecInvalid)
             && (why.is_about(Rule::Y1) || why.is_about(Rule::Y5));

@@ -9,13 +9,13 @@ use super::pair::{Pair, check_kept};
 use super::pause;
 use super::pause::Switch;
 use super::port::{Logged, Question, RebuildPort, Tally};
-use super::query_log::{Doubt, Refused, SurveyedLogs, hidden_changes, void_after};
+use super::query_log::{Doubt, Refused, hidden_changes, void_after};
 use super::reader::Reader;
 use super::rehearsal::{Rehearsal, time_the_drain, time_the_seal};
 use super::request::{Readiness, Wish};
 use super::run::Run;
 use super::stop::{IDLE_MS, RETRY_MS, Step, Stop, waits, within};
-use super::survey::{Survey, survey};
+use super::survey::{Survey, Surveyor, survey};
 use crate::rebuild::changes::void_all;
 use crate::rebuild::chunk::Chunk;
 use crate::rebuild::method::Method;
@@ -28,25 +28,20 @@ use crate::types::rule::Rule;
 /// After so many pauses without a switch, the rebuild is blocked until its spec changes.
 const ATTEMPTS_MAX: u32 = 6;
 const REHEARSAL_ROUNDS_MAX: u32 = 8;
-/// The disks and the writers are checked this often during the copy.
-const SURVEY_EVERY_MS: u64 = 60_000;
+/// A pass that begins this soon after the first comparison leaves the next round to the rehearsal.
+const JUST_COMPARED_MS: u64 = 2_000;
 
 /// What the steps keep between passes.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Steps {
     pub(super) copy: CopyState,
     pub(super) comparer: Comparer,
-    pub(super) logs: SurveyedLogs,
+    pub(super) surveyor: Surveyor,
     /// What the pauses before the last one have refused.
     pub(super) refused: Refused,
-    surveyed: Option<Surveyed>,
     backoff: Option<Backoff>,
-}
-
-#[derive(Debug, Clone)]
-struct Surveyed {
-    method: Method,
-    until_ms: u64,
+    /// When the first comparison ended, by the monotonic clock.
+    compared_ms: Option<u64>,
 }
 
 /// The last pause has ended without a switch.
@@ -65,16 +60,21 @@ impl Steps {
         wait_while_suspended(run)?;
         follow_kept_partitions(run, &method).await?;
         self.comparer.repair(run, &method, &mut self.copy)?;
-        self.catch_up(run, &method).await?;
-        self.compare_the_bulk(run, &method).await?;
+        let has_just_compared = self.has_just_compared(run);
+        if !has_just_compared {
+            self.catch_up(run, &method).await?;
+            self.compare_the_bulk(run, &method).await?;
+        }
         if run.request.guards_history() && !self.copy.history.verdict(run)? {
             let survey = self.survey(run).await?;
             self.drain_and_catch_up(run, &survey).await?;
         }
         wait_for_checks_and_cutover(run)?;
         self.wait_until_a_pause_can_succeed(run)?;
-        // This may take many passes, which would outdate the survey.
-        self.compare_what_has_changed(run, &method).await?;
+        if !has_just_compared {
+            // This may take many passes, which would outdate the survey.
+            self.compare_what_has_changed(run, &method).await?;
+        }
         let survey = self.survey_for_the_pause(run).await?;
         self.follow_the_log(run, &survey).await?;
         send_queued_inserts(run, &survey).await?;
@@ -94,7 +94,6 @@ impl Steps {
         let generation = run.request.generation;
         if run.record.attempts.generation != generation {
             run.record.attempts = Attempts { generation, pauses: 0 };
-            self.surveyed = None;
             self.backoff = None;
             self.copy.start_afresh();
             self.comparer.partitions.outdate();
@@ -103,14 +102,20 @@ impl Steps {
 
     /// Gives the method of a survey that is at most a minute old.
     async fn method(&mut self, run: &mut Run<'_, impl RebuildPort>) -> Step<Method> {
-        if let Some(surveyed) = self.surveyed.as_ref().filter(|it| run.now_ms() < it.until_ms) {
-            return Ok(surveyed.method.clone());
+        if let Some(method) = self.surveyor.recent_method(run.request, run.now_ms()) {
+            return Ok(method.clone());
         }
         // A table that was replaced or altered ends the rebuild, whatever else the survey would say of it.
         Copier::all(&run.record, &run.snapshot().await)?;
         let method = self.survey(run).await?.method;
-        self.surveyed = Some(Surveyed { method: method.clone(), until_ms: run.now_ms() + SURVEY_EVERY_MS });
+        self.surveyor.keep(&method, run.request, run.now_ms());
         Ok(method)
+    }
+
+    fn has_just_compared(&self, run: &Run<'_, impl RebuildPort>) -> bool {
+        run.record.stage == Stage::Proved
+            && self.compared_ms.is_some_and(|at_ms| run.now_ms() < at_ms + JUST_COMPARED_MS)
+            && !self.comparer.partitions.is_outdated(run.now_ms())
     }
 
     async fn rehearse(&mut self, run: &mut Run<'_, impl RebuildPort>, survey: &Survey) -> Step<()> {
@@ -205,6 +210,7 @@ impl Steps {
         if run.record.stage == Stage::Copying {
             self.comparer.before_the_pause(run, method, &mut self.copy).await?;
             run.record.catch_up();
+            self.compared_ms = Some(run.now_ms());
         }
         Ok(())
     }
@@ -260,7 +266,7 @@ impl Steps {
 
     /// It fails the rebuild if the rows would now come from elsewhere, or go elsewhere.
     async fn survey(&mut self, run: &mut Run<'_, impl RebuildPort>) -> Step<Survey> {
-        let survey = survey(run.port, run.request, &mut self.logs, run.view).await;
+        let survey = survey(run.port, run.request, &mut self.surveyor.logs, run.view).await;
         if survey.as_ref().is_err_and(|why| why.severity == Severity::Block) {
             // The cause, such as a row policy, may have spoilt the last chunks.
             self.comparer.partitions.outdate();

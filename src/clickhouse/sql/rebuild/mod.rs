@@ -27,8 +27,8 @@ use publication_protocol::unstable::server_error::{TABLE_UUID_MISMATCH, TOO_MANY
 const PART: &str = "name, partition_id, min_block_number, max_block_number, rows, data_uncompressed_bytes, cityHash64(hash_of_all_files), \
     toUInt64(delete_ttl_info_max), toBool(has_lightweight_delete), toBool(level), toUInt64(modification_time)";
 
-/// The clock, the tables, their databases' engines and the running statements. With `parts_of`, also paths, parts, mutations and
-/// the parts that a user has detached.
+/// The clock, the tables, their databases' engines, their Keeper paths and the running statements. With `parts_of`, also parts and
+/// mutations, and on request the parts that a user has detached.
 pub(in crate::clickhouse) fn snapshot(ask: &SnapshotRequest) -> Vec<Inner> {
     let (database, target) = (literal(&ask.target.database), &ask.target.table);
     let all = || ask.others.iter().chain(&ask.sources).chain([&ask.target]);
@@ -66,9 +66,11 @@ pub(in crate::clickhouse) fn snapshot(ask: &SnapshotRequest) -> Vec<Inner> {
             "SELECT database, table, min(is_done), maxIf(toUInt64OrZero(extract(mutation_id, '[0-9]+')) + 1, position(command, '{QUERY_PREFIX}') = 0) \
              FROM system.mutations WHERE {these} GROUP BY database, table"
         ));
-        reads.push(format!(
+        if ask.with_detached {
+            reads.push(format!(
             "SELECT database, table, ifNull(partition_id, '') FROM system.detached_parts WHERE {these} AND reason = '' LIMIT 1 BY database, table"
         ));
+        }
     }
     reads.into_iter().map(Inner).collect()
 }

@@ -69,9 +69,8 @@ impl CopyState {
         }
         show_progress(run, &self.pace, &copiers);
         wait_for_unanswered(&mut run.record, &first)?;
-        if self.numbering.prepare(run, method, &first, &mut self.cleaner).await?
-            || self.merges.hold(run, &first).await?
-        {
+        let is_outdated = self.numbering.prepare(run, method, &first, &mut self.cleaner).await?;
+        if self.merges.hold(run, &first).await? || is_outdated {
             return Ok(RoundEnd::Behind);
         }
         self.synced_ms = run.now_ms();

@@ -32,12 +32,43 @@ use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::rule::Rule;
+use futures_util::future::join_all;
 use scene::Scene;
 use std::collections::{BTreeMap, BTreeSet};
 use writers::Writers;
 
 /// The record has an entry for each partition of each shard.
 const PARTITIONS_MAX: usize = 3_000;
+/// The disks and the writers are checked this often during the copy.
+const SURVEY_EVERY_MS: u64 = 60_000;
+
+/// What one survey leaves to the next, and to the rounds in between.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Surveyor {
+    pub(super) logs: SurveyedLogs,
+    last: Option<Surveyed>,
+}
+
+#[derive(Debug, Clone)]
+struct Surveyed {
+    method: Method,
+    generation: i64,
+    until_ms: u64,
+}
+
+impl Surveyor {
+    pub(super) fn keep(&mut self, method: &Method, request: &Request, now_ms: u64) {
+        let until_ms = now_ms + SURVEY_EVERY_MS;
+        self.last = Some(Surveyed { method: method.clone(), generation: request.generation, until_ms });
+    }
+
+    /// There is none if the spec has changed since, or the next survey is due.
+    pub(super) fn recent_method(&self, request: &Request, now_ms: u64) -> Option<&Method> {
+        let last =
+            self.last.as_ref().filter(|it| it.generation == request.generation && now_ms < it.until_ms);
+        last.map(|it| &it.method)
+    }
+}
 
 /// What a survey has found.
 #[derive(Debug)]
@@ -76,18 +107,20 @@ impl Survey {
 pub(super) async fn first_survey(
     port: &impl RebuildPort,
     request: &Request,
-    logs: &mut SurveyedLogs,
+    surveyor: &mut Surveyor,
     view: &mut View,
 ) -> Result<Survey, Finding> {
-    let found = survey(port, request, logs, view).await?;
+    let found = survey(port, request, &mut surveyor.logs, view).await?;
     view.rows_left = found.rows;
     view.bytes_left = view.bytes;
     let pairs = Pair::all(&request.names, &found.snapshot)?;
     trial::check_candidate(&pairs)?;
     request.variant.backfill().map_or(Ok(()), |kept| check_kept(kept, &pairs))?;
-    for Pair { server, .. } in &pairs {
-        trial::try_everything(&Reader { port, method: &found.method, server }, request).await?;
-    }
+    let readers =
+        Vec::from_iter(pairs.iter().map(|it| Reader { port, method: &found.method, server: it.server }));
+    let trials = Vec::from_iter(readers.iter().map(|reader| trial::try_everything(reader, request)));
+    join_all(trials).await.into_iter().collect::<Result<(), Finding>>()?;
+    surveyor.keep(&found.method, request, port.now().boot_ms);
     Ok(found)
 }
 
@@ -193,8 +226,11 @@ async fn read_scene<'a, P: RebuildPort>(
     read_failures(&activity.failures).map_or(Ok(()), Err)?;
     let inlets = Inlets::of(SnapshotRequest::of(names).target, &activity.members);
     let routes = backfill::routes(request, &inlets, &activity, refusals)?;
-    let ask =
-        SnapshotRequest { others: inlets.tables().cloned().collect(), ..sources::request(names, &routes) };
+    let ask = SnapshotRequest {
+        others: inlets.tables().cloned().collect(),
+        with_detached: true,
+        ..sources::request(names, &routes)
+    };
     let snapshot = port.snapshot(&ask).await;
     let variant = match request.variant.clone() {
         Variant::Plain => Variant::Plain,
