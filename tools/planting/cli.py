@@ -57,11 +57,26 @@ def count_missed(bugs: list[Bug], every_layer: bool) -> int:
     return missed
 
 
+def share(text: str) -> slice:
+    """`2/4` is every fourth bug, from the second on."""
+    number, count = map(int, text.split("/"))
+    if not 1 <= number <= count:
+        raise ValueError(text)
+    return slice(number - 1, None, count)
+
+
+def named(bugs: list[Bug], names: set[str]) -> list[Bug]:
+    """A name is that of a bug, or of a file without `.toml`. No names mean all bugs."""
+    if unknown := names - {name for bug in bugs for name in (bug.name, bug.file.stem)}:
+        raise PlantingError(f"there is no bug or file {', '.join(sorted(unknown))}: see tools/planted --list")
+    return [bug for bug in bugs if not names or names & {bug.name, bug.file.stem}]
+
+
 def run(options: argparse.Namespace) -> int:
     bugs = load()
-    if unknown := set(options.names) - {bug.name for bug in bugs}:
-        raise PlantingError(f"there is no bug {', '.join(sorted(unknown))}: see tools/planted --list")
-    chosen = [bug for bug in bugs if not options.names or bug.name in options.names]
+    chosen = named(bugs, set(options.names))[options.share]
+    if not chosen:
+        raise PlantingError("this share has no bug: use fewer shares")
     if options.list:
         print(*chosen, sep="\n")
         return 0
@@ -72,14 +87,15 @@ def run(options: argparse.Namespace) -> int:
     copy_tree(patched)
     if count_missed(chosen, options.every_layer):
         return 1
-    if not options.names:
+    if chosen == bugs:
         write_report(bugs)
     return 0
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="tools/planted", description=__doc__)
-    parser.add_argument("names", nargs="*", metavar="BUG", help="test only these bugs")
+    parser.add_argument("names", nargs="*", metavar="NAME", help="test only these bugs, or those of these files, such as rebuild")
+    parser.add_argument("--share", type=share, default="1/1", metavar="2/4", help="test only every fourth bug, from the second on")
     mode = parser.add_mutually_exclusive_group()
     mode.add_argument("--list", action="store_true", help="list the bugs")
     mode.add_argument("--check", action="store_true", help="only verify that every edit still applies; builds nothing")
