@@ -1,17 +1,20 @@
 //! The released operator is killed while it gives a materialized view its history.
 
-use super::SOON;
 use super::in_flight::{
-    ROWS, TABLE, Upgrade, assert_compared, hold_pause, hold_seal, hold_second_copy, on_copy,
+    ROWS, TABLE, Upgrade, assert_compared, assert_compared_today, hold_pause, hold_seal, hold_second_copy,
+    on_copy,
 };
+use super::{SOON, release_compares};
 use publication_e2e::Environment;
 use publication_e2e::cluster::SHARDED;
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM};
-use publication_e2e::proxy::{Fault, Rule, StatementKind};
+use publication_e2e::proxy::{Fault, Hook, Rule, StatementKind};
 use serde_json::{Value, json};
+use std::sync::mpsc;
 
 const QUERY: &str = "SELECT toDate(at) AS day, count() AS hits, sum(id) AS ids FROM shop.events GROUP BY day";
+const CHUNK_ROWS: u64 = 3_000;
 
 /// The view is younger than the first rows of its source. A row that is copied twice, or not at all, changes its sums.
 async fn start() -> Upgrade {
@@ -45,7 +48,29 @@ async fn finish(upgrade: Upgrade) -> (Environment, Value) {
     (env, status)
 }
 
-/// The released record has no sums of the rows that were fed, so the candidate must be empty when today's operator sends its first chunk.
+/// The candidate must have the hits of the proved rows whenever today's operator sends a chunk. So it has never deleted them
+/// to copy them again, and a copy on top of them would change the totals. It gives the number of those chunks.
+async fn continues(upgrade: Upgrade, proved_rows: u64) -> usize {
+    let server = upgrade.env.cluster.member(0).unwrap().client();
+    let (sender, receiver) = mpsc::channel();
+    let count_hits = Hook::new(move |_| {
+        let (server, sender) = (server.clone(), sender.clone());
+        async move {
+            server.sql("SYSTEM SYNC REPLICA shop.totals__pub_new LIGHTWEIGHT").await?;
+            let hits = server.sql("SELECT sum(hits) FROM shop.totals__pub_new").await?;
+            sender.send(hits.trim().parse::<u64>().unwrap()).unwrap();
+            Ok(async { Ok(()) })
+        }
+    });
+    upgrade.env.rule(on_copy(Fault::Around(count_hits)).lasting()).unwrap();
+    let (_env, status) = finish(upgrade).await;
+    assert_compared(&status);
+    let before_each_chunk: Vec<u64> = receiver.try_iter().collect();
+    assert!(before_each_chunk.iter().all(|hits| *hits >= proved_rows), "{before_each_chunk:?}");
+    before_each_chunk.len()
+}
+
+/// A record without a ledger has no sums of the rows that were fed, so the candidate must be empty when today's operator sends its first chunk.
 async fn starts_again(upgrade: Upgrade) {
     let first_chunk = upgrade.env.rule(on_copy(Fault::HoldRequest)).unwrap();
     let servers =
@@ -59,7 +84,7 @@ async fn starts_again(upgrade: Upgrade) {
         first_chunk.release();
     };
     let ((env, status), ()) = tokio::join!(finish(upgrade), is_emptied);
-    assert_compared(&env, &status);
+    assert_compared_today(&env, &status);
 }
 
 /// One slice of a part is recorded, a second has arrived without the operator knowing, and more are left.
@@ -68,7 +93,7 @@ async fn starts_again(upgrade: Upgrade) {
 async fn killed_in_the_middle_of_the_copy() {
     let mut upgrade = start().await;
     let held = upgrade.env.rule(hold_second_copy()).unwrap();
-    upgrade.apply(json!({"backfill": {}, "maxChunkRows": 3_000})).await;
+    upgrade.apply(json!({"backfill": {}, "maxChunkRows": CHUNK_ROWS})).await;
     held.reached(1, SOON).await.map_err(|error| upgrade.env.explain(&error)).unwrap();
     upgrade.kill_in("REBUILD_COPYING").await;
     let mut counted: Vec<u64> = Vec::new();
@@ -78,7 +103,11 @@ async fn killed_in_the_middle_of_the_copy() {
     }
     assert!((1..ROWS).contains(counted.iter().max().unwrap()), "{counted:?}");
     upgrade.writers.acknowledged(4).await.unwrap();
-    starts_again(upgrade).await;
+    if release_compares().await {
+        assert_ne!(continues(upgrade, CHUNK_ROWS).await, 0);
+    } else {
+        starts_again(upgrade).await;
+    }
 }
 
 // proves: O-1, Y-7, Y-12, Y-15
@@ -90,10 +119,14 @@ async fn killed_in_the_pause() {
     held.reached(1, SOON).await.map_err(|error| upgrade.env.explain(&error)).unwrap();
     upgrade.writers.refused(1).await.unwrap();
     upgrade.kill_in("REBUILD_PAUSED").await;
-    starts_again(upgrade).await;
+    if release_compares().await {
+        continues(upgrade, ROWS).await;
+    } else {
+        starts_again(upgrade).await;
+    }
 }
 
-/// The released seal rests on no comparison, so it must not allow the switch.
+/// A seal that rests on no comparison must not allow the switch. One that does may.
 // proves: O-1, Y-15
 #[tokio::test(flavor = "multi_thread")]
 async fn killed_after_the_seal() {
@@ -102,7 +135,11 @@ async fn killed_after_the_seal() {
     upgrade.apply(json!({"backfill": {}})).await;
     held.reached(1, SOON).await.map_err(|error| upgrade.env.explain(&error)).unwrap();
     upgrade.kill_in("REBUILD_SEALED").await;
-    starts_again(upgrade).await;
+    if release_compares().await {
+        continues(upgrade, ROWS).await;
+    } else {
+        starts_again(upgrade).await;
+    }
 }
 
 /// The new table is live already, so nothing may be copied again.
@@ -117,5 +154,10 @@ async fn killed_after_the_exchange() {
     upgrade.kill_in("DISPATCHING").await;
     let chunk = upgrade.env.rule(on_copy(Fault::CutBeforeSend)).unwrap();
     let (_, status) = finish(upgrade).await;
-    assert_eq!((chunk.hits(), status["comparison"]["rows"].as_u64().unwrap_or(0)), (0, 0), "{status}");
+    assert_eq!(chunk.hits(), 0, "{status}");
+    if release_compares().await {
+        assert_compared(&status);
+    } else {
+        assert_eq!(status["comparison"]["rows"].as_u64().unwrap_or(0), 0, "{status}");
+    }
 }

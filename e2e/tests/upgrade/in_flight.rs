@@ -50,9 +50,14 @@ pub fn hold_seal() -> Rule {
     Rule::new(Fault::HoldAnswer).kind(StatementKind::Update).containing("phase = 'REBUILD_SEALED', ")
 }
 
-/// Today's operator has compared at least the first rows, and it began that before it sent the EXCHANGE.
-pub fn assert_compared(env: &Environment, status: &Value) {
+/// One of the two operators has compared at least the first rows.
+pub fn assert_compared(status: &Value) {
     assert!(status["comparison"]["rows"].as_u64() >= Some(ROWS), "{status}");
+}
+
+/// Today's operator began a comparison before it sent the EXCHANGE.
+pub fn assert_compared_today(env: &Environment, status: &Value) {
+    assert_compared(status);
     let sent = env.records();
     let exchange = sent
         .iter()

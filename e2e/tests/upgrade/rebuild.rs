@@ -1,7 +1,10 @@
 //! The released operator is killed while it gives a table other keys.
 
-use super::in_flight::{ROWS, Upgrade, assert_compared, hold_pause, hold_seal, hold_second_copy};
-use super::{SOON, SPACE};
+use super::in_flight::{
+    ROWS, Upgrade, assert_compared, assert_compared_today, hold_pause, hold_seal, hold_second_copy,
+};
+use super::{SOON, SPACE, release_compares};
+use publication_e2e::Environment;
 use publication_e2e::cluster::SHARDED;
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::writers::EVENTS;
@@ -27,7 +30,11 @@ fn spec(cutover: &str, bytes_per_second: &str) -> Value {
 /// The tables must be compared, and every replica must end with the new key.
 async fn finish(upgrade: Upgrade) {
     let (env, status) = upgrade.finish().await;
-    assert_compared(&env, &status);
+    assert_compared_today(&env, &status);
+    assert_has_the_new_key(&env).await;
+}
+
+async fn assert_has_the_new_key(env: &Environment) {
     let key = "SELECT sorting_key FROM system.tables WHERE database = 'shop' AND name = 'events'";
     for member in &env.cluster.members {
         assert_eq!(member.rows(key).await.unwrap(), [["user_id, at"]]);
@@ -74,7 +81,7 @@ async fn killed_in_the_pause() {
     finish(upgrade).await;
 }
 
-/// The released seal rests on no comparison, so it must not allow the switch.
+/// A seal that rests on no comparison must not allow the switch. One that does may.
 // proves: O-1, Y-15
 #[tokio::test(flavor = "multi_thread")]
 async fn killed_after_the_seal() {
@@ -83,5 +90,11 @@ async fn killed_after_the_seal() {
     upgrade.apply(spec("Automatic", FAST)).await;
     held.reached(1, SOON).await.map_err(|error| upgrade.env.explain(&error)).unwrap();
     upgrade.kill_in("REBUILD_SEALED").await;
-    finish(upgrade).await;
+    if release_compares().await {
+        let (env, status) = upgrade.finish().await;
+        assert_compared(&status);
+        assert_has_the_new_key(&env).await;
+    } else {
+        finish(upgrade).await;
+    }
 }
