@@ -9,7 +9,7 @@ help:
 	  'make demo        a publication end to end on real ClickHouse servers; BACKEND=pods runs it in pods' \
 	  'make demo KEEP=1 empty servers that keep running, for the examples of the guides; SHARDS=2 makes them two shards' \
 	  'make test        lint, the pure tests, the demo and the main cases on real servers (AREA=rebuild runs all cases of an area, ONLY="lint model" some suites)' \
-	  'make test-share  the share of the other cases that CI adds for this commit (TURN=7 runs another)' \
+	  'make test-share  the turn of the other tests that CI adds for this commit (TURN=0 is the upgrade from the last release, TURN=2 the newest engine)' \
 	  'make test-full   every suite at full size, with acceptance on both server lines, plus planted bugs, mutants, the image, the upgrade, Airflow and dlt (PART=model runs one part)' \
 	  'make acceptance  every scenario and field case on both server lines; writes target/acceptance-report.json' \
 	  'make e2e-binary  make acceptance on your own server, CLICKHOUSE_BINARY=/path/to/clickhouse' \

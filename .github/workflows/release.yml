@@ -1,4 +1,5 @@
 # For a tag: the tool, the chart and a krew manifest as a GitHub release, and a signed image (docs/operations/deployment.md).
+# Nothing is published unless the tests pass.
 # The repository's settings say where the image goes: variables REGISTRY (a host) and IMAGE (host and path, no tag), secrets
 # REGISTRY_USER and REGISTRY_PASSWORD.
 name: release
@@ -10,6 +11,8 @@ permissions:
 env:
   RUSTUP_TOOLCHAIN: 1.95.0
 jobs:
+  test:
+    uses: ./.github/workflows/test.yml
   tool:
     strategy:
       matrix:
@@ -35,7 +38,7 @@ jobs:
           name: tool-${{ matrix.platform }}
           path: "*.tar.gz"
   image:
-    needs: tool
+    needs: [test, tool]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     permissions:

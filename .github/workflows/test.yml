@@ -1,10 +1,11 @@
-# `make test` and a rotating share of the other cases, on every pull request. The workflow has not yet been run on GitHub.
+# `make test` and a rotating share of the other tests, on every pull request and before a release. The workflow has not yet been run on GitHub.
 name: test
 on:
   pull_request: {}
   # A pull request can only read the caches of its base branch, so that branch has to write them.
   push:
     branches: [main]
+  workflow_call: {}
 permissions:
   contents: read
 concurrency:
@@ -16,11 +17,9 @@ jobs:
     timeout-minutes: 90
     env:
       RUSTUP_TOOLCHAIN: 1.95.0
-      CARGO_INCREMENTAL: "0"
-      CARGO_PROFILE_DEV_DEBUG: "false"
     steps:
       - uses: actions/checkout@v4
-        # The suite semver reads the releases from the history.
+        # The suites semver and upgrade read the releases from the history, and its length chooses the turn.
         with: {persist-credentials: false, fetch-depth: 0}
       # rustup, Python and Java are on the runner.
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
@@ -36,13 +35,9 @@ jobs:
             ~/.cargo/registry
           key: test-${{ hashFiles('Cargo.lock', 'tools/setup', 'tools/**/go.sum', 'tools/requirements-*.txt') }}
           restore-keys: test-
-      - run: echo "CI_CACHE=$HOME/.cache/publication-operator" >>"$GITHUB_ENV"
-      - run: mkdir -p "$CI_CACHE" && tools/ci-cache restore
       # tools/setup unpacks ZooKeeper and promtool from the distribution's packages.
       - run: sudo apt-get update
-      - run: make test
-      - run: tools/test --append share
-      - run: tools/ci-cache save
+      - run: mkdir -p ~/.cache/publication-operator && .ci/run
       - uses: actions/upload-artifact@v4
         if: always()
         with:
