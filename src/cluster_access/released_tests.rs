@@ -11,6 +11,8 @@ const PUBLICATIONS: &str = include_str!("../../tests/fixtures/0.1.0/clusterpubli
 const RECORDS: &str = include_str!("../../tests/fixtures/0.1.0/records.jsonl");
 const PUBLICATIONS_0_1_3: &str = include_str!("../../tests/fixtures/0.1.3/clusterpublications.jsonl");
 const REBUILDS_0_1_3: &str = include_str!("../../tests/fixtures/0.1.3/tablerebuilds.jsonl");
+const PUBLICATIONS_0_1_4: &str = include_str!("../../tests/fixtures/0.1.4/clusterpublications.jsonl");
+const REBUILDS_0_1_4: &str = include_str!("../../tests/fixtures/0.1.4/tablerebuilds.jsonl");
 
 // proves: A-2
 #[test]
@@ -72,13 +74,23 @@ fn objects_with_the_fields_of_0_1_3_keep_their_operation_ids() {
     assert_eq!(operation_ids_kept(clusters, PUBLICATIONS_0_1_3, records), 10);
 }
 
+// proves: A-2
+#[test]
+fn objects_with_the_fields_of_0_1_4_keep_their_operation_ids() {
+    let clusters = include_str!("../../tests/fixtures/0.1.4/publicationclusters.jsonl");
+    let records = include_str!("../../tests/fixtures/0.1.4/records.jsonl");
+    assert_ne!(operation_ids_kept(clusters, PUBLICATIONS_0_1_4, records), 0);
+}
+
 /// With another name or spec, a rebuild that runs during an upgrade would get a second publication.
 // proves: A-2, O-1
 #[test]
-fn a_rebuild_of_0_1_3_finds_its_publication() {
-    let publications: Vec<Value> =
-        PUBLICATIONS_0_1_3.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
-    for line in REBUILDS_0_1_3.lines() {
+fn a_released_rebuild_finds_its_publication() {
+    let lines = PUBLICATIONS_0_1_3.lines().chain(PUBLICATIONS_0_1_4.lines());
+    let publications: Vec<Value> = lines.map(|line| serde_json::from_str(line).unwrap()).collect();
+    // A rebuild that has found the table unchanged has no publication.
+    let switched = REBUILDS_0_1_4.lines().filter(|line| !line.contains(r#""reason":"Unchanged""#));
+    for line in REBUILDS_0_1_3.lines().chain(switched) {
         let today = serde_json::to_value(rebuild::publication(&serde_json::from_str(line).unwrap())).unwrap();
         let name = &today["metadata"]["name"];
         let stored = publications.iter().find(|it| it["metadata"]["name"] == *name);
@@ -121,4 +133,5 @@ fn the_kinds_since_0_1_2_keep_every_field() {
     round_trip::<PublicationPrune>(include_str!("../../tests/fixtures/0.1.2/publicationprunes.jsonl"));
     round_trip::<TableRebuild>(include_str!("../../tests/fixtures/0.1.2/tablerebuilds.jsonl"));
     round_trip::<TableRebuild>(REBUILDS_0_1_3);
+    round_trip::<TableRebuild>(REBUILDS_0_1_4);
 }

@@ -7,6 +7,7 @@ pub const FIRST: &str = "0.1.0";
 pub const FEATURES: &str = "0.1.1";
 pub const REBUILDS: &str = "0.1.2";
 pub const BACKFILLS: &str = "0.1.3";
+pub const LEDGERS: &str = "0.1.4";
 
 pub fn fixture(name: &str) -> String {
     fixture_of(FIRST, name)

@@ -12,4 +12,6 @@ mod resume;
 mod servers;
 mod words;
 
-use fixtures::{BACKFILLS, FEATURES, FIRST, REBUILDS, assert_keeps, fixture, stored, stored_by, text};
+use fixtures::{
+    BACKFILLS, FEATURES, FIRST, LEDGERS, REBUILDS, assert_keeps, fixture, stored, stored_by, text,
+};

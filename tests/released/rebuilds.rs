@@ -1,7 +1,7 @@
-//! The rows in which releases 0.1.2 and 0.1.3 kept a rebuild's progress.
+//! The rows in which releases 0.1.2 to 0.1.4 kept a rebuild's progress.
 
 use super::records::raw;
-use super::{BACKFILLS, REBUILDS, assert_keeps, stored_by, text};
+use super::{BACKFILLS, LEDGERS, REBUILDS, assert_keeps, stored_by, text};
 use publication_protocol::record::RawRow;
 use publication_protocol::unstable::rebuild::Rebuild;
 use serde_json::Value;
@@ -35,23 +35,65 @@ fn a_rebuild_in_any_stage_opens_and_keeps_every_field() {
     assert_eq!(stages.len(), 7, "{stages:?}");
 }
 
-// proves: O-1, Y-12, Y-14
-#[test]
-fn a_rebuild_backfill_or_rebalance_in_any_stage_is_written_back_unchanged() {
+/// Writes each record back, and returns the records of each kind. Every kind must occur in all stages.
+fn written_back(release: &str) -> BTreeMap<&'static str, Vec<Value>> {
     let mut by_kind: BTreeMap<&str, Vec<Value>> = BTreeMap::new();
-    for (row, rebuild) in opened(BACKFILLS) {
+    for (row, rebuild) in opened(release) {
         assert_eq!(serde_json::to_string(&rebuild).unwrap(), row.payload);
         let stored: Value = serde_json::from_str(&row.payload).unwrap();
         let kind = ["backfill", "rebalance"].into_iter().find(|kind| stored[kind].is_object());
         by_kind.entry(kind.unwrap_or("rebuild")).or_default().push(stored);
     }
     assert_eq!(Vec::from_iter(by_kind.keys().copied()), ["backfill", "rebalance", "rebuild"]);
-    for (kind, records) in by_kind {
+    for (kind, records) in &by_kind {
         let stages: BTreeSet<&str> = records.iter().map(|record| text(&record["stage"])).collect();
         assert_eq!(stages.len(), 7, "{kind}: {stages:?}");
+    }
+    by_kind
+}
+
+// proves: O-1, Y-12, Y-14
+#[test]
+fn a_rebuild_backfill_or_rebalance_in_any_stage_is_written_back_unchanged() {
+    for (kind, records) in written_back(BACKFILLS) {
         let groups = Vec::from_iter(records.iter().flat_map(|record| record["groups"].as_array().unwrap()));
         for part in ["open", "sliced", "proved", "sealed"] {
             assert!(groups.iter().any(|group| group[part].is_object()), "no {kind} has `{part}`");
         }
+    }
+}
+
+// proves: O-1, Y-15, Y-16, Y-17
+#[test]
+fn a_ledger_a_seal_a_definition_and_a_closed_workload_are_written_back_unchanged() {
+    let by_kind = written_back(LEDGERS);
+    let fields = [
+        ("backfill", "/groups/0/ledger/fed"),
+        ("backfill", "/groups/0/sliced/ledger"),
+        ("backfill", "/groups/0/checkpoint/ledger"),
+        ("backfill", "/groups/0/sealed/target"),
+        ("backfill", "/backfill/sourceUuids"),
+        ("rebuild", "/groups/0/sealed/contents/sum"),
+        ("rebuild", "/comparison"),
+        ("rebuild", "/creation/definition"),
+        ("rebuild", "/ownsCandidate"),
+        ("rebuild", "/held/rates"),
+        ("rebalance", "/comparison"),
+    ];
+    for (kind, field) in fields {
+        let has_it = |record: &Value| record.pointer(field).is_some_and(|value| !value.is_null());
+        assert!(by_kind[kind].iter().any(has_it), "no {kind} has {field}");
+    }
+}
+
+/// The next operator must know which workload to open, and whether the candidate may not exist yet.
+// proves: O-1, Y-16, Y-17
+#[test]
+fn a_closed_workload_and_an_unfinished_creation_are_recognised() {
+    let rebuilds = opened(LEDGERS);
+    let closed: BTreeSet<&str> = rebuilds.iter().filter_map(|(_, it)| it.closed_workload()).collect();
+    assert_eq!(closed, ["writers"].into());
+    for (row, rebuild) in &rebuilds {
+        assert_eq!(rebuild.has_begun(), !row.payload.contains(r#""creation":"#), "{row:?}");
     }
 }

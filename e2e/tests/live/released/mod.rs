@@ -6,4 +6,6 @@ mod fixtures;
 mod objects;
 mod upgrade;
 
-use fixtures::{BACKFILLS, FEATURES, FIRST, REBUILDS, assert_keeps, fixture, stored, stored_by, text};
+use fixtures::{
+    BACKFILLS, FEATURES, FIRST, LEDGERS, REBUILDS, assert_keeps, fixture, stored, stored_by, text,
+};
