@@ -13,18 +13,25 @@ pub struct Case {
     pub shape: usize,
     pub play: Play,
     pub by_default: bool,
+    pub long: bool,
     pub on_foreign_servers: bool,
 }
 
 /// A case that runs with its area, in CI's rotation and in `make test-full`.
 pub const fn case(name: &'static str, shape: usize, play: Play) -> Case {
-    Case { name, shape, play, by_default: false, on_foreign_servers: false }
+    Case { name, shape, play, by_default: false, long: false, on_foreign_servers: false }
 }
 
 impl Case {
     /// Joins `make test`. That is for the scenarios, and for the main path and the worst fault of a feature.
     pub const fn by_default(self) -> Self {
         Self { by_default: true, ..self }
+    }
+
+    /// Runs only in the full run, or if the command line has its whole name. That is for a case that takes more than three
+    /// minutes, and for one that plays all inputs where the area plays a few.
+    pub const fn long(self) -> Self {
+        Self { long: true, ..self }
     }
 
     /// Also runs with `E2E_CLUSTER`. The case must not stop or reconfigure a server or Keeper.

@@ -34,6 +34,7 @@ use publication_e2e::cluster::External;
 use publication_e2e::kubernetes::{begin_run, end_whole_run};
 use publication_e2e::trial;
 use selection::Selection;
+use std::cmp::Reverse;
 use std::sync::Arc;
 
 /// Each folder is an area.
@@ -66,9 +67,9 @@ fn main() {
     }
     let runtime = Arc::new(tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap());
     let stages = Arc::new(stage::Stages::new(external.clone()));
-    let mut selected = Selection::from_env(external.is_some(), arguments.filter.is_some()).cases();
-    // Cases that can reuse a stage stay together.
-    selected.sort_by_key(|(lane, case)| (*lane, case.shape));
+    let mut selected = Selection::from_env(external.is_some(), arguments.filter.clone()).cases();
+    // Cases that can reuse a stage stay together. Large clusters and long cases go first, so that all threads end together.
+    selected.sort_by_key(|(lane, case)| (*lane, Reverse(case.shape), !case.long));
     let trials = selected.into_iter().map(|(lane, case)| {
         let (runtime, stages) = (Arc::clone(&runtime), Arc::clone(&stages));
         let engine = external.as_ref().map_or(lane.name(), |external| &external.engine);

@@ -24,11 +24,12 @@ enum Scope {
 pub struct Selection {
     scope: Scope,
     areas: Option<String>,
+    filter: Option<String>,
 }
 
 impl Selection {
-    /// `filtered` says that the command line names cases, which then need not have opted in.
-    pub fn from_env(external: bool, filtered: bool) -> Self {
+    /// With a `filter` the command line names cases, which then need not have opted in.
+    pub fn from_env(external: bool, filter: Option<String>) -> Self {
         let areas = variable("E2E_AREA");
         let scope = if external {
             Scope::Foreign
@@ -38,14 +39,14 @@ impl Selection {
             Scope::All(LINES.into_iter().find(|lane| lane.name() == line).expect("E2E_LINE is 25.8 or 24.8"))
         } else if variable("E2E_FULL").is_some() {
             Scope::Full
-        } else if filtered || areas.is_some() {
+        } else if filter.is_some() || areas.is_some() {
             Scope::All(Lane::V25_8)
         } else if variable("E2E_SHARE").is_some() {
             Scope::Remaining
         } else {
             Scope::Default
         };
-        Self { scope, areas }
+        Self { scope, areas, filter }
     }
 
     pub fn cases(&self) -> Vec<(Lane, Case)> {
@@ -67,6 +68,10 @@ impl Selection {
     }
 
     fn includes(&self, lane: Lane, case: &Case) -> bool {
+        let is_named = self.filter.as_deref() == Some(case.name);
+        if case.long && !is_named && !is_full_run() {
+            return false;
+        }
         match self.scope {
             Scope::Default => case.by_default && lane == Lane::V25_8,
             Scope::Remaining if case.by_default => lane == Lane::V24_8,
@@ -76,6 +81,11 @@ impl Selection {
             Scope::Foreign => case.on_foreign_servers && lane == Lane::V25_8,
         }
     }
+}
+
+/// The suite `newer` of `make test-full` plays areas, so it is no full run.
+pub fn is_full_run() -> bool {
+    variable("E2E_FULL").is_some() && variable("E2E_AREA").is_none()
 }
 
 fn cases_of(area: &str) -> Vec<Case> {
