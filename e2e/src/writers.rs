@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use tokio::sync::Notify;
 use tokio::task::JoinSet;
 
 use crate::cluster::{ClickHouseCluster, Client};
@@ -59,6 +60,18 @@ pub struct Written {
     pub durations: Vec<Duration>,
 }
 
+/// How far one writer has come.
+#[derive(Debug)]
+struct Progress {
+    table: String,
+    /// Ends the wait between two inserts.
+    wake: Arc<Notify>,
+    /// When the last insert was sent that has got any answer.
+    last_answered: Option<Instant>,
+    /// When the last insert was sent that the server has acknowledged.
+    last_acknowledged: Option<Instant>,
+}
+
 /// Running writers. They end when this is dropped.
 #[derive(Debug)]
 pub struct Writers {
@@ -68,10 +81,11 @@ pub struct Writers {
     begun: Instant,
     stop: Arc<AtomicBool>,
     written: Arc<Mutex<Written>>,
+    each: Vec<Arc<Mutex<Progress>>>,
 }
 
 impl Writers {
-    /// Each inserts one row, waits for `pace`, and so on.
+    /// Each inserts one row, waits for `pace`, and so on. They take turns, so that a short step of the operator also meets an insert.
     pub fn start(writers: Vec<Writer>, pace: Duration) -> Self {
         let begun = Instant::now();
         let mut running = Self {
@@ -80,15 +94,27 @@ impl Writers {
             begun,
             stop: Arc::default(),
             written: Arc::default(),
+            each: Vec::new(),
         };
         // No two starts share an id: a table would skip the equal insert, while its views count it again.
         static NEXT_RANGE: AtomicU64 = AtomicU64::new(FIRST_ID);
         let ids = Arc::new(AtomicU64::new(NEXT_RANGE.fetch_add(IDS_PER_START, Ordering::SeqCst)));
-        for Writer { client, table, settings } in writers {
+        let count = writers.len() as u32;
+        for (turn, Writer { client, table, settings }) in (1..).zip(writers) {
+            let wake = Arc::new(Notify::new());
+            let progress = Arc::new(Mutex::new(Progress {
+                table: table.clone(),
+                wake: Arc::clone(&wake),
+                last_answered: None,
+                last_acknowledged: None,
+            }));
+            running.each.push(Arc::clone(&progress));
             let (ids, stop, written) =
                 (Arc::clone(&ids), Arc::clone(&running.stop), Arc::clone(&running.written));
             running.tasks.spawn(async move {
                 let mut refused = None;
+                let own_turn = pace * turn / count;
+                let mut wait = own_turn;
                 while refused.is_some() || !stop.load(Ordering::SeqCst) {
                     let id = refused.take().unwrap_or_else(|| ids.fetch_add(1, Ordering::SeqCst));
                     let insert = format!(
@@ -98,6 +124,7 @@ impl Writers {
                     );
                     let sent = Instant::now();
                     let answer = client.sql_with(&insert, settings).await;
+                    let is_acknowledged = answer.is_ok();
                     {
                         let mut written = written.lock().unwrap_or_else(PoisonError::into_inner);
                         written.durations.push(sent.elapsed());
@@ -110,7 +137,15 @@ impl Writers {
                             Err(_) => drop(written.errors.insert(None)),
                         }
                     }
-                    tokio::time::sleep(pace).await;
+                    {
+                        let mut progress = progress.lock().unwrap_or_else(PoisonError::into_inner);
+                        progress.last_answered = Some(sent);
+                        if is_acknowledged {
+                            progress.last_acknowledged = Some(sent);
+                        }
+                    }
+                    let was_woken = tokio::time::timeout(wait, wake.notified()).await.is_ok();
+                    wait = if was_woken { own_turn } else { pace };
                 }
             });
         }
@@ -130,6 +165,33 @@ impl Writers {
             .await
     }
 
+    /// Wakes the writers, and waits until the server has acknowledged a new insert of each.
+    pub async fn all_get_in(&self) -> Result<()> {
+        self.wake_all("an acknowledged insert of each writer", |progress| progress.last_acknowledged).await
+    }
+
+    /// The same, but a refusal counts too.
+    pub async fn all_try(&self) -> Result<()> {
+        self.wake_all("an answer to each writer", |progress| progress.last_answered).await
+    }
+
+    async fn wake_all(&self, what: &str, last_sent: fn(&Progress) -> Option<Instant>) -> Result<()> {
+        let now = Instant::now();
+        eventually(WITHIN, what, || async {
+            let mut behind = Vec::new();
+            for progress in &self.each {
+                let progress = progress.lock().unwrap_or_else(PoisonError::into_inner);
+                if last_sent(&progress).is_none_or(|sent| sent < now) {
+                    progress.wake.notify_waiters();
+                    behind.push(progress.table.clone());
+                }
+            }
+            let errors = &self.written.lock().unwrap_or_else(PoisonError::into_inner).errors;
+            Ok(Seen::when(behind.is_empty(), format!("none into {behind:?}; errors {errors:?}")))
+        })
+        .await
+    }
+
     /// Waits until inserts have been refused so often.
     pub async fn refused(&self, times: u64) -> Result<()> {
         let count = || self.written.lock().unwrap_or_else(PoisonError::into_inner).refusals;
@@ -139,6 +201,9 @@ impl Writers {
     /// Lets each writer finish its insert, also one that is being refused.
     pub async fn stop(mut self) -> Result<Written> {
         self.stop.store(true, Ordering::SeqCst);
+        for progress in &self.each {
+            progress.lock().unwrap_or_else(PoisonError::into_inner).wake.notify_one();
+        }
         let ended =
             tokio::time::timeout(WITHIN, async { while self.tasks.join_next().await.is_some() {} }).await;
         ended.map_err(|_| Error::other("writers", "an insert is still being refused"))?;

@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 use std::process::{Output, Stdio};
 use std::time::Duration;
 use tokio::process::Command;
+use uuid::Uuid;
 
 pub const USER: &str = "rebuilder";
 pub const ROWS: u64 = 20_000;
@@ -228,6 +229,12 @@ impl Stage {
             .await
     }
 
+    /// Starts the next pass of this TableRebuild now. One that is blocked, or waits for its cutover, rests for five seconds.
+    pub async fn wake_rebuild(&self, name: &str) -> Result<()> {
+        let patch = json!({"metadata": {"annotations": {"clickhouse.dpone.dev/requestedAt": Uuid::new_v4().to_string()}}});
+        self.env.control_plane.merge_patch(Kind::Rebuild, SPACE, name, &patch).await
+    }
+
     /// The status, once it is of the present spec and passes the test or is final.
     pub async fn rebuild_status(
         &self,
@@ -283,9 +290,9 @@ impl Stage {
         self.everywhere_gives(marked, "").await
     }
 
-    /// `events` has this sorting key, the first rows that pass the filter, and each acknowledged row once.
+    /// Every writer gets in. `events` then has this sorting key, the first rows that pass the filter, and each acknowledged row once.
     pub async fn has_every_row(&self, writers: Writers, (key, filter): (&str, &str)) -> Result<()> {
-        writers.acknowledged(10).await?;
+        writers.all_get_in().await?;
         let written = writers.stop().await?;
         self.everywhere_gives(
             "SELECT sorting_key FROM system.tables WHERE database = '{db}' AND name = 'events'",

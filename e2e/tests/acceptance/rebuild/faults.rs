@@ -99,7 +99,7 @@ pub async fn backs_out(s: &mut Stage) -> Result<()> {
     late.reached(1, LONG).await.map_err(|error| s.env.explain(&error))?;
     s.rebuild_says("", "ran out while waiting for the publication").await?;
     s.change_rebuild(json!({"cutover": "Manual"})).await?;
-    writers.acknowledged(10).await?;
+    writers.all_get_in().await?;
     late.release();
     s.rebuild_says("", "set spec.cutover to Automatic").await?;
     expect("EXCHANGE entries", &s.entries("EXCHANGE").await?, &0)?;
@@ -110,9 +110,12 @@ pub async fn backs_out(s: &mut Stage) -> Result<()> {
     sealed.reached(1, LONG).await.map_err(|error| s.env.explain(&error))?;
     s.env.operator(0)?.kill9().await?;
     s.env.control_plane.forget_publications().await?;
+    let ended = s.env.rule(on(s, Fault::HoldAnswer, StatementKind::Update, "phase = 'REBUILD_ENDED', "))?;
     s.env.operator(0)?.restart().await?;
-    writers.acknowledged(10).await?;
+    writers.all_get_in().await?;
     sealed.release();
+    ended.reached(1, LONG).await.map_err(|error| s.env.explain(&error))?;
+    ended.release();
     s.has_every_row(writers, ("id", "1")).await
 }
 

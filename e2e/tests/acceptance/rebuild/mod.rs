@@ -23,8 +23,10 @@ use crate::case::{Case, case};
 use crate::shapes::{ONE_SERVER, TWO_BY_TWO};
 use crate::stage::{SOON, SPACE, Stage, expect};
 use publication_e2e::Result;
+use publication_e2e::error::Context;
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::Publication;
+use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::proxy::{Fault, Rule, StatementKind};
 use publication_e2e::writers::{EVENTS, events};
 use serde_json::{Value, json};
@@ -133,15 +135,24 @@ async fn under_writers(s: &mut Stage) -> Result<()> {
     s.env.cluster.sql_everywhere("SYSTEM FLUSH LOGS").await?;
     let copied = s.env.rule(on(s, Fault::HoldAnswer, StatementKind::Insert, "throwIf"))?;
     let sealed = s.env.rule(on(s, Fault::HoldRequest, StatementKind::Update, SEALED))?;
+    let failed_before = failed_buffer_flushes(s).await?;
     s.rebuild(json!({})).await?;
     copied.reached(1, SOON).await.map_err(|error| s.env.explain(&error))?;
     let cluster = s.env.cluster.on_cluster(&s.database).await?;
     s.on_first(&format!("DELETE FROM {{db}}.events {cluster} WHERE id < 1000")).await?;
     copied.release();
-    // Four writers of each member get the error, so the pause lasts for about two inserts of every writer.
-    // With four members it lasts for one, because the held request would time out before the second.
+    // The pause lasts for two inserts of every writer. Between them, each Buffer table fails to pass on its rows.
     sealed.reached(1, bed::LONG).await.map_err(|error| s.env.explain(&error))?;
-    writers.refused(8 * s.env.cluster.members.len().min(2) as u64).await?;
+    writers.all_try().await?;
+    eventually(SOON, "a failed flush of each Buffer table", || async {
+        let failed = failed_buffer_flushes(s).await?;
+        let have_all_failed = failed.iter().zip(&failed_before).all(|(now, before)| now > before);
+        Ok(Seen::when(have_all_failed, format!("{failed:?} after {failed_before:?}")))
+    })
+    .await?;
+    writers.all_try().await?;
+    // Four writers of each member get the error both times.
+    writers.refused(8 * s.env.cluster.members.len() as u64).await?;
     sealed.release();
     let status = s.rebuild_is("outcome", "Succeeded").await?;
     for table in ALL_WAYS.iter().chain(&["events"]) {
@@ -155,6 +166,16 @@ async fn under_writers(s: &mut Stage) -> Result<()> {
         "id",
     )
     .await
+}
+
+/// Gives the count of each member since its start.
+async fn failed_buffer_flushes(s: &Stage) -> Result<Vec<u64>> {
+    let query = "SELECT sum(value) FROM system.events WHERE event = 'StorageBufferErrorOnFlush'";
+    let mut counts = Vec::new();
+    for member in &s.env.cluster.members {
+        counts.push(member.sql(query).await?.trim().parse().context(query)?);
+    }
+    Ok(counts)
 }
 
 // proves: Y-4, P-6
@@ -219,6 +240,7 @@ async fn later_settings_and_comments(s: &mut Stage) -> Result<()> {
     for (change, words) in changes {
         s.rebuild_says("Blocked", words).await?;
         s.env.cluster.sql_everywhere(&format!("ALTER TABLE {}.events__pub_new {change}", s.database)).await?;
+        s.wake_rebuild(&s.database).await?;
     }
     s.rebuild_is("outcome", "Succeeded").await?;
     s.everywhere_gives("SELECT half FROM {db}.events ORDER BY id", "0.5\nnan").await

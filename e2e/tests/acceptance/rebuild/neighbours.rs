@@ -167,7 +167,6 @@ async fn pruned_delete(s: &mut Stage) -> Result<()> {
 /// The policy hides every writer from the operator, also one whose inserts the pause would lose.
 // proves: Y-9
 async fn filtered_log(s: &mut Stage) -> Result<()> {
-    s.spoilt = true;
     s.allow_rebuilds(|_| {}).await?;
     let trial = Trial::new(s, "unseen");
     trial.create(OLD, NEW).await?;
@@ -179,5 +178,6 @@ async fn filtered_log(s: &mut Stage) -> Result<()> {
     stops_with(&trial.outcome().await?, "Blocked", "a row policy filters it")?;
     trial.sql(&format!("CREATE ROW POLICY exempt ON system.query_log USING 1 TO {PUBLISHER}")).await?;
     has_outcome(&trial.ending().await?, &["Succeeded"])?;
+    trial.sql("DROP ROW POLICY own, exempt ON system.query_log").await?;
     trial.has_rows(READ, LOADED).await
 }

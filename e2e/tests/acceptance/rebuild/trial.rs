@@ -171,6 +171,11 @@ impl<'a> Trial<'a> {
             .await
     }
 
+    /// See [`Stage::wake_rebuild`].
+    pub async fn wake(&self) -> Result<()> {
+        self.stage.wake_rebuild(&self.object).await
+    }
+
     /// The status, as soon as it passes the test or has any outcome.
     pub async fn wait(&self, what: &str, test: impl Fn(&Value) -> bool + Sync) -> Result<Value> {
         let found = |object: &Value| {

@@ -159,7 +159,7 @@ async fn definitions(s: &Stage) -> Result<Vec<String>> {
 
 async fn has_every_row(s: &Stage, writers: Writers) -> Result<()> {
     let table = format!("{}.events", s.database);
-    writers.acknowledged(4).await?;
+    writers.all_get_in().await?;
     writers.stop().await?.exactly_once(&s.env.cluster, &table).await?;
     for member in &s.env.cluster.members {
         let first =

@@ -101,6 +101,8 @@ impl<'a> Live<'a> {
     /// Waits until the operator has copied a row that the writer inserts from now on.
     pub async fn next_round(&self) -> Result<()> {
         let last = self.trial.sql("SELECT max(id) FROM {table}").await?;
+        self.writers.all_get_in().await?;
+        self.trial.wake().await?;
         self.trial.until_true(&format!("SELECT max(id) > {} FROM {{table}}__pub_new", last.trim())).await
     }
 
@@ -130,7 +132,7 @@ impl<'a> Live<'a> {
         let (trial, stage) = (self.trial, self.trial.stage);
         has_outcome(&trial.outcome().await?, &["Succeeded"])?;
         same_rows(0, self.read().await?.lines(), rows.lines())?;
-        self.writers.acknowledged(1).await?;
+        self.writers.all_get_in().await?;
         let table = format!("{}.{}", stage.database, trial.target);
         self.writers.stop().await?.exactly_once(&stage.env.cluster, &table).await?;
         trial.ends_as(&self.wanted).await

@@ -49,7 +49,7 @@ pub async fn view_without_to(s: &mut Stage) -> Result<()> {
         s.on_first(&statement(steps[3], start)?.replace("<old keys>", "day < '2026-02-10'")).await?;
     }
 
-    writers.acknowledged(4).await?;
+    writers.all_get_in().await?;
     let all = (2_000 + writers.stop().await?.acknowledged.len()).to_string();
     s.everywhere_gives("SELECT sum(hits) FROM {db}.daily", &all).await?;
     let days = |table: &str| format!("SELECT day, sum(hits) FROM {{db}}.{table} GROUP BY day ORDER BY day");
@@ -87,7 +87,7 @@ pub async fn uuid_below_distributed(s: &mut Stage) -> Result<()> {
         settings,
     });
     let writers = Writers::start(each.collect(), Duration::from_secs(1));
-    writers.acknowledged(4).await?;
+    writers.all_get_in().await?;
 
     let file = s
         .env

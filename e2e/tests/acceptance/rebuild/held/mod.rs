@@ -161,8 +161,9 @@ async fn writers(s: &Stage, ways: &[(&str, Settings)]) -> Result<Writers> {
 
 /// No writer has got an error, so none has retried, and each of these tables has every row once.
 async fn undisturbed(s: &Stage, writers: Writers, tables: &[&str]) -> Result<()> {
-    writers.acknowledged(4).await?;
+    writers.all_get_in().await?;
     let written = writers.stop().await?;
+    s.env.cluster.sql_everywhere("SYSTEM FLUSH ASYNC INSERT QUEUE").await?;
     expect("refused inserts", &written.refusals, &0)?;
     for table in tables {
         written.exactly_once(&s.env.cluster, &format!("{}.{table}", s.database)).await?;

@@ -16,6 +16,7 @@ const QUEUED_FOREGROUND: &[(&str, &str)] =
 
 /// Both the rebuild and `doctor` say these words.
 async fn is_refused(s: &Stage, words: &str) -> Result<()> {
+    s.wake_rebuild(&s.database).await?;
     s.rebuild_says("Blocked", words).await?;
     let doctor = platform_command(s, "doctor").await?;
     expect(&doctor, &Vec::from_iter(doctor.split_whitespace()).join(" ").contains(words), &true)
@@ -35,6 +36,7 @@ pub async fn refusals(s: &mut Stage) -> Result<()> {
         s.on_first(&format!("ALTER USER {user} MODIFY SETTING workload = 'writers'")).await?;
         is_refused(s, "would hold the operator's own queries").await?;
         s.on_first(&format!("ALTER USER {user} DROP SETTING workload")).await?;
+        s.wake_rebuild(&s.database).await?;
         s.rebuild_says("Blocked", "add LostInserts").await?;
     }
     s.on_first(&format!("REVOKE DROP WORKLOAD ON *.* FROM {PUBLISHER}")).await?;
@@ -101,7 +103,7 @@ async fn gives_way_to(s: &Stage, endless: &str, words: &str) -> Result<()> {
         closing.release();
         s.rebuild_says("", words).await?;
         is_restored(s).await?;
-        writers.acknowledged(6).await?;
+        writers.all_get_in().await?;
         is_running(s, "report").await?;
         s.on_first("KILL QUERY WHERE query_id = 'report' SYNC").await
     };

@@ -149,10 +149,12 @@ pub async fn merged_before_the_scan(s: &mut Stage) -> Result<()> {
     let hold = || s.env.rule(Rule::new(Fault::HoldRequest).containing(&trial.target).containing("__variant"));
     let first = hold()?;
     trial.sql_on(1, "INSERT INTO {table} VALUES (1, 'a', 1, 1)").await?;
+    trial.wake().await?;
     first.reached(1, SOON).await?;
     let second = hold()?;
     trial.sql_on(1, "INSERT INTO {table} VALUES (3, 'b', 1, 1)").await?;
     first.release();
+    trial.wake().await?;
     second.reached(1, SOON).await?;
     trial.sql_on(1, "OPTIMIZE TABLE {table} FINAL").await?;
     second.release();

@@ -36,13 +36,13 @@ async fn writers(s: &Stage) -> Result<Writers> {
         settings: QUEUED,
     });
     let writers = Writers::start(each.collect(), Duration::from_secs(1));
-    writers.acknowledged(4).await?;
+    writers.all_get_in().await?;
     Ok(writers)
 }
 
 /// The ids below `rows` are there besides those of the writers.
 async fn judge(s: &Stage, writers: Writers, rows: u64) -> Result<()> {
-    writers.acknowledged(4).await?;
+    writers.all_get_in().await?;
     writers.stop().await?.exactly_once(&s.env.cluster, &format!("{}.events", s.database)).await?;
     let found = format!(
         "SELECT countIf(id < {FIRST_ID}), uniqExactIf(id, id < {FIRST_ID}), countIf(id % 2 + 1 != toUInt8(getMacro('shard'))) FROM {{db}}.events"

@@ -35,7 +35,7 @@ pub async fn slow_replica(s: &mut Stage) -> Result<()> {
     for table in ["events__pub_new", "events"] {
         fetches("STOP", table).await?;
     }
-    writers.acknowledged(8).await?;
+    writers.all_get_in().await?;
     s.change_rebuild(json!({"cutover": "Automatic"})).await?;
     for table in ["events__pub_new", "events"] {
         s.rebuild_says("", &format!("which is behind: it has not fetched all parts of {table}\"")).await?;
