@@ -1,92 +1,16 @@
 //! Y-7, Y-8: a rebuild whose statements are late, or whose operator or servers die.
 
 use super::bed::{LONG, OLD, ROWS};
-use super::trial::is_selected;
-use super::{ALL_WAYS, NEW_KEY, PAUSED, SEALED, on};
+use super::{DISPATCH, PAUSED, SEALED, on};
 use crate::commands::cli::{run, text};
 use crate::stage::{SOON, SPACE, Stage, expect};
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, condition};
 use publication_e2e::poll::{Seen, eventually};
-use publication_e2e::proxy::{Fault, Installed, StatementKind};
+use publication_e2e::proxy::{Fault, StatementKind};
 use publication_e2e::writers::EVENTS;
 use publication_e2e::{Error, Result};
 use serde_json::{Value, json};
-
-const DISPATCH: &str = "phase = 'DISPATCHING', ";
-
-/// The statements of a rebuild that have an effect, in their order.
-const STEPS: [(StatementKind, &str); 12] = [
-    (StatementKind::Alter, "MODIFY SETTING enable_block_number_column"),
-    (StatementKind::Insert, "throwIf"),
-    (StatementKind::Update, PAUSED),
-    (StatementKind::Alter, "`stored` MODIFY SETTING max_parts_in_total"),
-    (StatementKind::Alter, "`events` MODIFY SETTING max_parts_in_total"),
-    (StatementKind::Update, SEALED),
-    (StatementKind::Update, DISPATCH),
-    (StatementKind::Exchange, ""),
-    (StatementKind::Alter, "`events` RESET SETTING max_parts_in_total"),
-    (StatementKind::Alter, "`stored` RESET SETTING max_parts_in_total"),
-    (StatementKind::Rename, ""),
-    (StatementKind::Alter, "RESET SETTING enable_block_number_column"),
-];
-
-/// The same for another target, and for another feeding table or none.
-pub fn steps_of(target: &str, feeder: Option<&str>) -> Vec<(StatementKind, String)> {
-    let steps = STEPS.into_iter().filter(|(_, text)| feeder.is_some() || !text.contains("stored"));
-    let steps = steps.map(|(kind, text)| {
-        (kind, text.replace("events", target).replace("stored", feeder.unwrap_or_default()))
-    });
-    steps.filter(|(kind, text)| is_selected(&format!("{kind:?} {text}"))).collect()
-}
-
-/// Runs a rebuild to its success. The operator, or this server, is killed while the statement is on its way, which then arrives if it can.
-pub async fn kill_at(
-    s: &mut Stage,
-    (kind, text): (StatementKind, &str),
-    server: Option<usize>,
-    spec: Value,
-) -> Result<()> {
-    let held = s.env.rule(on(s, Fault::HoldRequest, kind, text))?;
-    s.rebuild(spec).await?;
-    kill_while_held(s, &held, server).await?;
-    s.rebuild_is("outcome", "Succeeded").await.map(drop)
-}
-
-/// Kills the operator, or this server, once the statement is held. It then lets that go, and restarts the process.
-pub async fn kill_while_held(s: &mut Stage, held: &Installed, server: Option<usize>) -> Result<()> {
-    held.reached(1, LONG).await.map_err(|error| s.env.explain(&error))?;
-    match server {
-        None => s.env.operator(0)?.kill9().await?,
-        Some(member) => s.env.kill_member(member).await?,
-    }
-    held.release();
-    match server {
-        None => s.env.operator(0)?.restart().await?,
-        Some(member) => s.env.restart_member(member).await?,
-    }
-    Ok(())
-}
-
-// proves: Y-2, Y-6, Y-7
-pub async fn killed_at_every_step(s: &mut Stage, server: Option<usize>) -> Result<()> {
-    for (kind, text) in steps_of("events", Some("stored")) {
-        let step = async {
-            s.fresh_database().await?;
-            s.allow_rebuilds(|_| {}).await?;
-            s.events().await?;
-            s.inlets().await?;
-            let writers = match server {
-                None => s.writers(ALL_WAYS).await?,
-                Some(_) => s.writers_that_survive_a_server().await?,
-            };
-            kill_at(s, (kind, &text), server, json!({})).await?;
-            s.has_every_row(writers, (NEW_KEY, "1")).await
-        };
-        step.await.map_err(|error| Error::other(format!("killed at {kind:?} {text}"), error))?;
-    }
-    Ok(())
-}
 
 // proves: Y-7
 pub async fn backs_out(s: &mut Stage) -> Result<()> {

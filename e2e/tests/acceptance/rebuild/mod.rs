@@ -8,6 +8,7 @@ mod defined;
 mod engines;
 mod faults;
 mod held;
+mod kills;
 mod maintenance;
 mod marks;
 mod migrations;
@@ -39,6 +40,7 @@ pub const AREA: &[&[Case]] = &[
     scale::CASES,
     writers::CASES,
     held::CASES,
+    kills::CASES,
     marks::CASES,
     neighbours::CASES,
     backfill::CASES,
@@ -111,14 +113,12 @@ const CASES: &[Case] = &[
     case("rebuild_repairs_a_part_that_is_replaced_before_the_pause", ONE_SERVER, |s| {
         Box::pin(faults::part_replaced_before_the_pause(s))
     }),
-    case("rebuild_operator_killed_at_every_step", 2, |s| Box::pin(faults::killed_at_every_step(s, None))),
-    case("rebuild_copier_killed_at_every_step", 2, |s| Box::pin(faults::killed_at_every_step(s, Some(0)))),
-    case("rebuild_replica_killed_at_every_step", 2, |s| Box::pin(faults::killed_at_every_step(s, Some(1)))),
 ];
 
 const ALL_WAYS: &[&str] = &["spread", "buffered", "stored", "nothing"];
 const PAUSED: &str = "phase = 'REBUILD_PAUSED', ";
 const SEALED: &str = "phase = 'REBUILD_SEALED', ";
+const DISPATCH: &str = "phase = 'DISPATCHING', ";
 const NEW_KEY: &str = "user_id, at";
 
 /// The fault for a statement of the present database that has this text.

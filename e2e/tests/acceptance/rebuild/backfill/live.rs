@@ -1,10 +1,12 @@
 //! A backfill of `totals` while clients change `events`.
 
-use crate::rebuild::faults::{hide_before_the_pause, kill_at, steps_of, three_parts};
+use crate::rebuild::bed::SERVER_DOWN;
+use crate::rebuild::faults::{hide_before_the_pause, three_parts};
+use crate::rebuild::kills::{Step, Tables, Victim, at_each_step, kill_at};
 use crate::stage::{SOON, Stage};
+use publication_e2e::Result;
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::writers::Writers;
-use publication_e2e::{Error, Result};
 use serde_json::json;
 
 const QUERY: &str = "SELECT toDate(at) AS day, count() AS hits, sum(id) AS ids FROM {db}.events GROUP BY day";
@@ -73,21 +75,19 @@ pub async fn reattached_part(s: &mut Stage) -> Result<()> {
 }
 
 // proves: Y-12
-pub async fn killed_at_every_step(s: &mut Stage, server: Option<usize>) -> Result<()> {
-    for (kind, text) in steps_of("totals", Some("events")) {
-        let step = async {
-            s.fresh_database().await?;
-            prepare(s).await?;
-            let mut writers = s.writers(&[]).await?;
-            writers.expected_errors = server.map_or(&[], |_| crate::rebuild::bed::SERVER_DOWN);
+pub async fn killed(s: &mut Stage, victim: Victim, steps: &[Step]) -> Result<()> {
+    let tables = Tables { target: "totals", feeder: Some("events") };
+    at_each_step(s, steps, tables, async |s, statement| {
+        prepare(s).await?;
+        let mut writers = s.writers(&[]).await?;
+        let mut spec = json!({"target": "totals", "candidate": "totals__pub_new", "backfill": {}});
+        if victim != Victim::Operator {
+            writers.expected_errors = SERVER_DOWN;
             // A killed server can store an insert in the view's table and not in its source, or the other way round.
-            let accept = Vec::from_iter(server.map(|_| "LostHistory"));
-            let spec =
-                json!({"target": "totals", "candidate": "totals__pub_new", "backfill": {}, "accept": accept});
-            kill_at(s, (kind, &text), server, spec).await?;
-            judge(s, writers).await
-        };
-        step.await.map_err(|error| Error::other(format!("killed at {kind:?} {text}"), error))?;
-    }
-    Ok(())
+            spec["accept"] = json!(["LostHistory"]);
+        }
+        kill_at(s, statement, victim, spec).await?;
+        judge(s, writers).await
+    })
+    .await
 }

@@ -10,6 +10,7 @@ mod rollups;
 mod schemas;
 pub mod uncompared;
 
+use super::kills::{COPIER, EVERY_STEP, Step, Victim};
 use super::trial::{Table, Trial, has_outcome, is_selected, play_all, same_rows};
 use crate::case::{Case, case};
 use crate::shapes::{ONE_SERVER, UNEVEN};
@@ -55,8 +56,18 @@ pub const CASES: &[Case] = &[
     case("backfill_follows_a_reattached_part", ONE_SERVER, |s| Box::pin(live::reattached_part(s))),
     case("backfill_refusals", ONE_SERVER, |s| Box::pin(refusals::at_the_start(s))),
     case("backfill_failures", ONE_SERVER, |s| Box::pin(refusals::during_the_copy(s))),
-    case("backfill_operator_killed_at_every_step", 2, |s| Box::pin(live::killed_at_every_step(s, None))),
-    case("backfill_copier_killed_at_every_step", 2, |s| Box::pin(live::killed_at_every_step(s, Some(0)))),
+    // A backfill differs from a rebuild in the ledger of its chunks, in the source that it pauses, and in its seal.
+    case("backfill_operator_killed", 2, |s| {
+        Box::pin(live::killed(s, Victim::Operator, &[Step::CopyChunk, Step::Seal]))
+    }),
+    case("backfill_copier_killed", 2, |s| {
+        Box::pin(live::killed(s, COPIER, &[Step::CopyChunk, Step::PauseFeeder]))
+    }),
+    case("backfill_operator_killed_at_every_step", 2, |s| {
+        Box::pin(live::killed(s, Victim::Operator, EVERY_STEP))
+    })
+    .long(),
+    case("backfill_copier_killed_at_every_step", 2, |s| Box::pin(live::killed(s, COPIER, EVERY_STEP))).long(),
 ];
 
 impl Trial<'_> {

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::commands::cli::text;
 use crate::rebuild::bed::{LONG, SERVER_DOWN};
-use crate::rebuild::faults::kill_while_held;
+use crate::rebuild::kills::{SECOND_SERVER, Victim, kill_while_held};
 use crate::rebuild::trial::is_selected;
 use crate::rebuild::{PAUSED, SEALED};
 use crate::stage::{Stage, expect};
@@ -16,26 +16,22 @@ use serde_json::json;
 
 const PAUSE: &str = "`events` MODIFY SETTING max_parts_in_total";
 const EXCHANGE: &str = "EXCHANGE TABLES `";
-const STEPS: [&str; 8] = [
-    PAUSED,
-    CLOSE,
-    "SYSTEM FLUSH ASYNC",
-    PAUSE,
-    SEALED,
-    EXCHANGE,
-    "`events` RESET SETTING max_parts_in_total",
-    OPEN,
-];
+const FLUSH: &str = "SYSTEM FLUSH ASYNC";
+pub const EVERY_STEP: &[&str] =
+    &[PAUSED, CLOSE, FLUSH, PAUSE, SEALED, EXCHANGE, "`events` RESET SETTING max_parts_in_total", OPEN];
+/// The other steps are those of any rebuild. Here, the ALTER of the pause must not arrive after the workload has opened again.
+pub const OPERATOR_STEPS: &[&str] = &[CLOSE, PAUSE, OPEN];
+pub const SERVER_STEPS: &[&str] = &[FLUSH, OPEN];
 const WAYS: [(&str, Settings); 4] =
     [("events", DIRECT), ("events", WAITED), ("events", UNWAITED), ("events", UNWAITED)];
 
-/// The operator, or this server, is killed while each statement is on its way, which then arrives if it can.
-async fn kill_at_every_step(s: &mut Stage, server: Option<usize>) -> Result<()> {
-    for statement in STEPS.into_iter().filter(|it| is_selected(it)) {
+/// The victim is killed while each statement is on its way, which then arrives if it can.
+async fn kill_at_each(s: &mut Stage, victim: Victim, steps: &[&str]) -> Result<()> {
+    for statement in steps.iter().filter(|it| is_selected(it)) {
         let step = async {
             let held = delay(s, statement)?;
             start(s, json!({})).await?;
-            kill_while_held(s, &held, server).await?;
+            kill_while_held(s, &held, victim).await?;
             switched(s).await
         };
         let status = step.await.map_err(|error| Error::other(format!("killed at {statement}"), error))?;
@@ -45,18 +41,18 @@ async fn kill_at_every_step(s: &mut Stage, server: Option<usize>) -> Result<()> 
 }
 
 // proves: Y-17
-pub async fn operator_killed(s: &mut Stage) -> Result<()> {
+pub async fn operator_killed(s: &mut Stage, steps: &[&str]) -> Result<()> {
     let writers = writers(s, &WAYS).await?;
-    kill_at_every_step(s, None).await?;
+    kill_at_each(s, Victim::Operator, steps).await?;
     undisturbed(s, writers, &["events"]).await
 }
 
 /// A killed server loses its queue of asynchronous inserts, so only the other has a writer that does not wait.
 // proves: Y-17
-pub async fn server_killed(s: &mut Stage) -> Result<()> {
+pub async fn server_killed(s: &mut Stage, steps: &[&str]) -> Result<()> {
     let mut writers = writers(s, &WAYS[..3]).await?;
     writers.expected_errors = SERVER_DOWN;
-    kill_at_every_step(s, Some(1)).await?;
+    kill_at_each(s, SECOND_SERVER, steps).await?;
     writers.stop().await?.exactly_once(&s.env.cluster, &format!("{}.events", s.database)).await?;
     s.unmarked().await
 }

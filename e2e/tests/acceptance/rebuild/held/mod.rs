@@ -37,8 +37,20 @@ pub const CASES: &[Case] = &[
     case("held_writers_that_wait_for_another_shard", TWO_BY_ONE, |s| {
         Box::pin(held(s, obstacles::foreground))
     }),
-    case("held_writers_operator_killed_at_every_step", 2, |s| Box::pin(held(s, faults::operator_killed))),
-    case("held_writers_server_killed_at_every_step", 2, |s| Box::pin(held(s, faults::server_killed))),
+    case("held_writers_operator_killed", 2, |s| {
+        Box::pin(held(s, async |s| faults::operator_killed(s, faults::OPERATOR_STEPS).await))
+    }),
+    case("held_writers_server_killed", 2, |s| {
+        Box::pin(held(s, async |s| faults::server_killed(s, faults::SERVER_STEPS).await))
+    }),
+    case("held_writers_operator_killed_at_every_step", 2, |s| {
+        Box::pin(held(s, async |s| faults::operator_killed(s, faults::EVERY_STEP).await))
+    })
+    .long(),
+    case("held_writers_server_killed_at_every_step", 2, |s| {
+        Box::pin(held(s, async |s| faults::server_killed(s, faults::EVERY_STEP).await))
+    })
+    .long(),
     case("held_writers_beside_a_late_replica", 2, |s| {
         Box::pin(held(s, async |s| faults::late_replica(s, false).await))
     }),

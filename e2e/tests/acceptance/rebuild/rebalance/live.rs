@@ -2,13 +2,13 @@
 
 use crate::commands::cli::{run, text as printed};
 use crate::rebuild::bed::{LONG, NEW, OLD, QUEUED, ROWS, SERVER_DOWN};
-use crate::rebuild::faults::{kill_at, steps_of};
+use crate::rebuild::kills::{Step, Tables, Victim, at_each_step, kill_at};
 use crate::rebuild::on;
 use crate::stage::{SOON, SPACE, Stage, expect};
+use publication_e2e::Result;
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::proxy::{Fault, StatementKind};
 use publication_e2e::writers::{EVENTS, FIRST_ID, Writer, Writers, events};
-use publication_e2e::{Error, Result};
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -74,19 +74,17 @@ pub async fn under_writers(s: &mut Stage) -> Result<()> {
 }
 
 // proves: Y-14
-pub async fn killed_at_every_step(s: &mut Stage, server: Option<usize>) -> Result<()> {
-    for (kind, text) in steps_of("events", None) {
-        let step = async {
-            s.fresh_database().await?;
-            prepare(s).await?;
-            let mut writers = writers(s).await?;
-            writers.expected_errors = server.map_or(&[], |_| SERVER_DOWN);
-            kill_at(s, (kind, &text), server, spec()).await?;
-            judge(s, writers, ROWS).await
-        };
-        step.await.map_err(|error| Error::other(format!("killed at {kind:?} {text}"), error))?;
-    }
-    Ok(())
+pub async fn killed(s: &mut Stage, victim: Victim, steps: &[Step]) -> Result<()> {
+    at_each_step(s, steps, Tables { target: "events", feeder: None }, async |s, statement| {
+        prepare(s).await?;
+        let mut writers = writers(s).await?;
+        if victim != Victim::Operator {
+            writers.expected_errors = SERVER_DOWN;
+        }
+        kill_at(s, statement, victim, spec()).await?;
+        judge(s, writers, ROWS).await
+    })
+    .await
 }
 
 // proves: Y-14

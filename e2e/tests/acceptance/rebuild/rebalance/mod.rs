@@ -6,6 +6,7 @@ mod neighbours;
 mod refusals;
 mod sessions;
 
+use super::kills::{EVERY_STEP, SECOND_SERVER, Step, Victim};
 use super::trial::{Table, Trial, has_outcome, is_selected, play_all, same_rows};
 use crate::case::{Case, case};
 use crate::shapes::{TWO_BY_ONE, UNEVEN};
@@ -40,12 +41,21 @@ pub const CASES: &[Case] = &[
     }),
     case("rebalance_refusals", TWO_BY_ONE, |s| Box::pin(refusals::of_tables(s))),
     case("rebalance_after_other_weights_or_without_room", TWO_BY_ONE, |s| Box::pin(refusals::of_servers(s))),
+    // A rebalance differs from a rebuild in chunks that go to another shard, and in shards that must all switch.
+    case("rebalance_operator_killed", TWO_BY_ONE, |s| {
+        Box::pin(live::killed(s, Victim::Operator, &[Step::CopyChunk]))
+    }),
+    case("rebalance_server_killed", TWO_BY_ONE, |s| {
+        Box::pin(live::killed(s, SECOND_SERVER, &[Step::CopyChunk, Step::Exchange]))
+    }),
     case("rebalance_operator_killed_at_every_step", TWO_BY_ONE, |s| {
-        Box::pin(live::killed_at_every_step(s, None))
-    }),
+        Box::pin(live::killed(s, Victim::Operator, EVERY_STEP))
+    })
+    .long(),
     case("rebalance_server_killed_at_every_step", TWO_BY_ONE, |s| {
-        Box::pin(live::killed_at_every_step(s, Some(1)))
-    }),
+        Box::pin(live::killed(s, SECOND_SERVER, EVERY_STEP))
+    })
+    .long(),
 ];
 
 const ORDERS: Table = Table {

@@ -17,9 +17,7 @@ const ENGINES: [(&str, &str); 3] = [
     ("replacing", "ReplacingMergeTree(amount)"),
     ("summing", "SummingMergeTree(amount)"),
 ];
-const KILLS: u64 = 10;
 const CHUNK: u64 = 1024;
-const ROWS: u64 = 56 * CHUNK;
 /// Chunks before the first kill. Reading them again would exceed [`READ_PER_KILL`].
 const HEAD_START: usize = 24;
 /// Up to three chunks are copied, proved in both tables or undone between two kills.
@@ -39,15 +37,17 @@ struct Run {
     /// Keeps the copy from running ahead of the others.
     held: Installed,
     last_kill: Option<u64>,
+    kills: u64,
 }
 
 // proves: Y-2, Y-3
-pub async fn ten_times(s: &mut Stage, victim: Victim) -> Result<()> {
+pub async fn resumes(s: &mut Stage, victims: &[Victim]) -> Result<()> {
     s.allow_rebuilds(|_| {}).await?;
+    let kills = victims.len() as u64;
     let selected = ENGINES.into_iter().filter(|(name, _)| is_selected(name));
-    let mut runs = try_join_all(selected.map(|(name, engine)| Run::start(s, name, engine))).await?;
+    let mut runs = try_join_all(selected.map(|(name, engine)| Run::start(s, name, engine, kills))).await?;
     runs.first().context("the engines that REBUILD_ONLY selects")?;
-    for _ in 0..KILLS {
+    for &victim in victims {
         try_join_all(runs.iter().map(|run| run.has_resumed(s))).await?;
         try_join_all(runs.iter_mut().map(|run| run.enter_next_chunk(s, victim))).await?;
         match victim {
@@ -65,8 +65,13 @@ pub async fn ten_times(s: &mut Stage, victim: Victim) -> Result<()> {
     try_join_all(runs.iter().map(|run| async { run.finish(s).await.context(run.name) })).await.map(drop)
 }
 
+/// The copy must outlast the head start, and three chunks for each kill.
+fn row_count(kills: u64) -> u64 {
+    (HEAD_START as u64 + 3 * kills + 2) * CHUNK
+}
+
 impl Run {
-    async fn start(s: &Stage, name: &'static str, engine: &str) -> Result<Self> {
+    async fn start(s: &Stage, name: &'static str, engine: &str, kills: u64) -> Result<Self> {
         let trial = Trial::new(s, name);
         // A chunk takes half a second, so that it can be caught running.
         let columns = &format!("{}, pace UInt8 MATERIALIZED sleepEachRow(0.0005)", NEW.columns);
@@ -74,11 +79,11 @@ impl Run {
         trial
             .create(Table { engine, keys: &fine(OLD), ..OLD }, Table { columns, engine, keys: &fine(NEW) })
             .await?;
-        load(&trial, &rows(ROWS)).await?;
+        load(&trial, &rows(row_count(kills))).await?;
         let candidate = trial.definitions(&trial.candidate).await?;
         let held = trial.hold_chunk(HEAD_START)?;
         trial.start(json!({"maxChunkRows": CHUNK})).await?;
-        Ok(Self { name, candidate, held, last_kill: None })
+        Ok(Self { name, candidate, held, last_kill: None, kills })
     }
 
     /// Waits for a chunk to land, and judges the work since the last kill.
@@ -117,10 +122,11 @@ impl Run {
         self.has_resumed(s).await?;
         self.held.remove();
         let trial = Trial::new(s, self.name);
-        succeeds_with(&trial, &rows(ROWS)).await?;
+        let count = row_count(self.kills);
+        succeeds_with(&trial, &rows(count)).await?;
         trial.ends_as(&self.candidate).await?;
         let work = Work::of(&trial).await?;
-        at_most("rows written", work.written_rows, ROWS + KILLS * CHUNK)?;
+        at_most("rows written", work.written_rows, count + self.kills * CHUNK)?;
         at_most("rows read by one statement", work.largest_read, READ_PER_KILL)
     }
 }

@@ -13,13 +13,21 @@ use interrupted::Victim;
 use publication_e2e::Result;
 
 pub const CASES: &[Case] = &[
+    case("rebuild_resumes_after_each_kind_of_kill", 2, |s| {
+        Box::pin(interrupted::resumes(s, &[Victim::Statement, Victim::Server, Victim::Operator]))
+    }),
     case("rebuild_resumes_after_killed_statements", 2, |s| {
-        Box::pin(interrupted::ten_times(s, Victim::Statement))
-    }),
-    case("rebuild_resumes_after_killed_servers", 2, |s| Box::pin(interrupted::ten_times(s, Victim::Server))),
+        Box::pin(interrupted::resumes(s, &[Victim::Statement; 10]))
+    })
+    .long(),
+    case("rebuild_resumes_after_killed_servers", 2, |s| {
+        Box::pin(interrupted::resumes(s, &[Victim::Server; 10]))
+    })
+    .long(),
     case("rebuild_resumes_after_killed_operators", 2, |s| {
-        Box::pin(interrupted::ten_times(s, Victim::Operator))
-    }),
+        Box::pin(interrupted::resumes(s, &[Victim::Operator; 10]))
+    })
+    .long(),
     case("rebuild_work_follows_new_rows", ONE_SERVER, |s| Box::pin(work::new_rows(s))),
     case("rebuild_work_beside_many_tables", ONE_SERVER, |s| Box::pin(work::many_tables(s))),
     case("rebuild_work_follows_merged_rows", ONE_SERVER, |s| Box::pin(work::merged_rows(s))),
