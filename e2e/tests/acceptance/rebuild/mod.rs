@@ -70,7 +70,7 @@ const CASES: &[Case] = &[
     case("rebuild_keeps_the_later_row_of_a_chunk", ONE_SERVER, |s| Box::pin(engines::later_row(s))),
     case("rebuild_after_lightweight_deletes", ONE_SERVER, |s| Box::pin(engines::lightweight_deletes(s))),
     case("rebuild_matches_the_model", 2, |s| Box::pin(model::seeds(s))).by_default(),
-    case("rebuild_on_one_server_matches_the_model", ONE_SERVER, |s| Box::pin(model::seeds(s))),
+    case("rebuild_on_one_server_matches_the_model", ONE_SERVER, |s| Box::pin(model::seeds(s))).long(),
     case("rebuild_migrations", 2, |s| Box::pin(migrations::of_keys_and_columns(s))),
     case("rebuild_with_bad_expressions", 2, |s| Box::pin(migrations::with_bad_expressions(s))),
     case("rebuild_with_a_deduplicating_profile", 2, |s| {

@@ -1,6 +1,6 @@
 //! What changes no row must neither stop a rebuild nor make it copy again.
 
-use super::builds::in_both_builds;
+use super::builds::{Build, in_builds};
 use super::live::{Live, PLAIN, REORDERED, REPLACING};
 use crate::rebuild::bed::USER;
 use crate::rebuild::trial::{Table, Trial, has_outcome};
@@ -13,7 +13,7 @@ use serde_json::json;
 /// Lightweight UPDATEs need this setting, which a rebuild also uses as a mark.
 // proves: Y-15
 pub async fn own_block_numbers(s: &mut Stage) -> Result<()> {
-    in_both_builds(s, async |trial, build| {
+    in_builds(s, Build::Shipped, async |trial, build| {
         let [old, new] =
             ["id", "user_id"].map(|key| format!("ORDER BY {key} SETTINGS enable_block_number_column = 1"));
         trial.create(Table { keys: &old, ..PLAIN }, Table { keys: &new, ..PLAIN }).await?;
@@ -25,7 +25,7 @@ pub async fn own_block_numbers(s: &mut Stage) -> Result<()> {
 
 // proves: Y-15
 pub async fn idle_kill(s: &mut Stage) -> Result<()> {
-    in_both_builds(s, async |trial, build| {
+    in_builds(s, Build::Shipped, async |trial, build| {
         trial.create(REPLACING, Table { keys: REORDERED, ..REPLACING }).await?;
         trial.insert_ids(0, 1000).await?;
         let live = Live::start(trial, build, json!({})).await?;
@@ -71,7 +71,7 @@ pub async fn merged_candidate(s: &mut Stage, rollup: &Rollup) -> Result<()> {
     let by_user = |values: &str, suffix: &str| {
         format!("SELECT user_id, {values} FROM {{table}}{suffix} GROUP BY user_id")
     };
-    in_both_builds(s, async |trial, build| {
+    in_builds(s, Build::Shipped, async |trial, build| {
         trial.stage.grant_besides("--backfill").await?;
         trial.create(rollup.table, rollup.table).await?;
         trial.create_beside("_raw", PLAIN).await?;

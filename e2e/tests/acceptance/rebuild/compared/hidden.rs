@@ -1,6 +1,6 @@
 //! Rows that the copy misses, or that leave the target, without a trace in its block numbers.
 
-use super::builds::in_both_builds;
+use super::builds::{Build, in_builds};
 use super::live::{Live, MERGE, PLAIN, REORDERED, REPLACING};
 use crate::rebuild::bed::USER;
 use crate::rebuild::trial::{Table, stops_with};
@@ -13,7 +13,7 @@ const NEW: Table = Table { keys: REORDERED, ..REPLACING };
 /// The new key is longer, so the candidate keeps the rows that the OPTIMIZE removes from the target.
 // proves: Y-15
 pub async fn deduplication(s: &mut Stage) -> Result<()> {
-    in_both_builds(s, async |trial, build| {
+    in_builds(s, Build::Test, async |trial, build| {
         trial
             .create(Table { keys: "ORDER BY id", ..PLAIN }, Table { keys: "ORDER BY (id, user_id)", ..NEW })
             .await?;
@@ -28,7 +28,7 @@ pub async fn deduplication(s: &mut Stage) -> Result<()> {
 /// A chunk and its proof both read through the policy, so they agree on a quarter of the rows.
 // proves: Y-15
 pub async fn row_policy(s: &mut Stage) -> Result<()> {
-    in_both_builds(s, async |trial, build| {
+    in_builds(s, Build::Test, async |trial, build| {
         trial.create(REPLACING, NEW).await?;
         trial.insert_ids(0, 1000).await?;
         let live = Live::caught_up(trial, build, json!({})).await?;
@@ -51,7 +51,7 @@ pub async fn row_policy(s: &mut Stage) -> Result<()> {
 /// Attached parts store their earlier block numbers. After a merge, the rows of the second look as if they had been copied.
 // proves: Y-15
 pub async fn earlier_attach(s: &mut Stage) -> Result<()> {
-    in_both_builds(s, async |trial, build| {
+    in_builds(s, Build::Test, async |trial, build| {
         let keys = &format!("{}, enable_block_number_column = 1", REPLACING.keys);
         trial.create(Table { keys, ..REPLACING }, NEW).await?;
         for first in [0, 1000] {
@@ -83,18 +83,19 @@ pub async fn earlier_attach(s: &mut Stage) -> Result<()> {
 
 // proves: Y-15
 pub async fn second_verb(s: &mut Stage) -> Result<()> {
-    dropped_part(s, &["ALTER TABLE {table} DROP PARTITION 1999, DROP PART '{part}'"]).await
+    dropped_part(s, Build::Test, &["ALTER TABLE {table} DROP PARTITION 1999, DROP PART '{part}'"]).await
 }
 
 // proves: Y-15
 pub async fn expired_entry(s: &mut Stage) -> Result<()> {
     let expire = "ALTER TABLE system.query_log DELETE WHERE startsWith(query, 'ALTER TABLE {table} ')";
-    dropped_part(s, &["ALTER TABLE {table} DROP PART '{part}'", "SYSTEM FLUSH LOGS", expire]).await
+    dropped_part(s, Build::Shipped, &["ALTER TABLE {table} DROP PART '{part}'", "SYSTEM FLUSH LOGS", expire])
+        .await
 }
 
 /// Between two looks of the operator, these statements drop a copied part, and a merge closes the gap.
-async fn dropped_part(s: &mut Stage, statements: &[&str]) -> Result<()> {
-    in_both_builds(s, async |trial, build| {
+async fn dropped_part(s: &mut Stage, telling: Build, statements: &[&str]) -> Result<()> {
+    in_builds(s, telling, async |trial, build| {
         trial.create(REPLACING, NEW).await?;
         let middle = trial.insert_three_parts(100).await?;
         let live = Live::caught_up(trial, build, json!({})).await?;

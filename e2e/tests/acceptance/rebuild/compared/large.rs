@@ -1,6 +1,6 @@
 //! A busy partition that is too large to be compared again inside the pause.
 
-use super::builds::in_both_builds;
+use super::builds::{Build, in_builds};
 use super::live::{Live, MERGE, REPLACING};
 use crate::rebuild::PAUSED;
 use crate::rebuild::trial::Table;
@@ -27,7 +27,7 @@ pub enum Moment {
 /// A part is dropped, and a new row merges with all others. Every key is then in a part that is newer than the copy.
 // proves: Y-15
 pub async fn dropped_part(s: &mut Stage, moment: Moment) -> Result<()> {
-    in_both_builds(s, async |trial, build| {
+    in_builds(s, Build::Shipped, async |trial, build| {
         trial.create(OLD, Table { keys: "ORDER BY (user_id, id)", ..OLD }).await?;
         let middle = trial.insert_three_parts(PART_ROWS).await?;
         let live = Live::caught_up(trial, build, json!({"maxPauseSeconds": 10})).await?;

@@ -1,6 +1,6 @@
 //! The status, the receipt and the command say what was compared, and what was left out.
 
-use super::builds::{Build, in_both_builds};
+use super::builds::{Build, in_builds};
 use super::live::{Live, MERGE, PLAIN, REORDERED, REPLACING};
 use crate::commands::cli::text;
 use crate::commands::receipts::{receipt, verified};
@@ -22,7 +22,7 @@ struct Comparison {
 /// Rows that expire within an hour are left out, because either table may delete them first.
 // proves: Y-15
 pub async fn expiring_rows(s: &mut Stage) -> Result<()> {
-    in_both_builds(s, async |trial, build| {
+    in_builds(s, Build::Shipped, async |trial, build| {
         trial
             .create(
                 Table { keys: "ORDER BY id TTL at", ..PLAIN },
@@ -43,7 +43,7 @@ pub async fn expiring_rows(s: &mut Stage) -> Result<()> {
 // proves: Y-15
 pub async fn unsummed_column(s: &mut Stage) -> Result<()> {
     const ROWS: &str = "SELECT number, number % 7, 2, toString(number) FROM numbers(500)";
-    in_both_builds(s, async |trial, build| {
+    in_builds(s, Build::Shipped, async |trial, build| {
         let columns = "id UInt64, site UInt32, hits UInt64, note String";
         let old = Table { columns, engine: "SummingMergeTree(hits)", keys: "ORDER BY (id, site)" };
         trial.create(old, Table { keys: "ORDER BY (site, id)", ..old }).await?;
@@ -83,7 +83,7 @@ pub async fn command(s: &mut Stage) -> Result<()> {
 /// The repair takes several chunks, and the status names its cause meanwhile.
 // proves: Y-15
 pub async fn difference(s: &mut Stage) -> Result<()> {
-    in_both_builds(s, async |trial, build| {
+    in_builds(s, Build::Shipped, async |trial, build| {
         trial.create(REPLACING, Table { keys: REORDERED, ..REPLACING }).await?;
         let middle = trial.insert_three_parts(100).await?;
         let live = Live::caught_up(trial, build, json!({"maxChunkRows": 100})).await?;

@@ -1,6 +1,6 @@
 //! The old table changes after the last comparison, on a server whose query log is off.
 
-use super::builds::{Build, in_both_builds};
+use super::builds::{Build, in_builds};
 use super::live::{Live, MERGE, PLAIN, REORDERED, REPLACING, restart_with};
 use crate::rebuild::bed::USER;
 use crate::rebuild::trial::{Table, Trial, stops_with};
@@ -28,7 +28,7 @@ async fn turn_the_log_off(s: &mut Stage) -> Result<()> {
 pub async fn hidden_part(s: &mut Stage, part: Part) -> Result<()> {
     turn_the_log_off(s).await?;
     s.allow_rebuilds(|_| {}).await?;
-    for (name, build) in Build::selected() {
+    for (name, build) in Build::selected(Build::Shipped) {
         build.launch(s).await?;
         for (operator, restarts) in [("running", false), ("restarted", true)] {
             let name = format!("{name}_{operator}");
@@ -102,7 +102,7 @@ pub async fn unreadable(s: &mut Stage) -> Result<()> {
 // proves: Y-8, Y-15
 pub async fn merge(s: &mut Stage) -> Result<()> {
     turn_the_log_off(s).await?;
-    in_both_builds(s, async |trial, build| {
+    in_builds(s, Build::Shipped, async |trial, build| {
         trial.create(REPLACING, Table { keys: REORDERED, ..REPLACING }).await?;
         trial.insert_three_parts(100).await?;
         trial.insert_ids(0, 50).await?;

@@ -1,6 +1,6 @@
 //! UPDATEs of copied rows that a later change hides.
 
-use super::builds::in_both_builds;
+use super::builds::{Build, in_builds};
 use super::live::{Live, PLAIN, REORDERED, restart_with};
 use crate::rebuild::bed::LONG;
 use crate::rebuild::trial::Table;
@@ -22,7 +22,7 @@ pub async fn overlapping(s: &mut Stage) -> Result<()> {
     if s.lane == Lane::V24_8 {
         return Ok(());
     }
-    in_both_builds(s, async |trial, build| {
+    in_builds(s, Build::Shipped, async |trial, build| {
         let keys = &format!("{}, enable_block_number_column = 1, enable_block_offset_column = 1", OLD.keys);
         trial.create(Table { keys, ..OLD }, NEW).await?;
         trial.insert_ids(0, 1000).await?;
@@ -54,7 +54,7 @@ pub async fn overlapping(s: &mut Stage) -> Result<()> {
 pub async fn forgotten(s: &mut Stage) -> Result<()> {
     restart_with(s, "<merge_tree><finished_mutations_to_keep>1</finished_mutations_to_keep></merge_tree>")
         .await?;
-    in_both_builds(s, async |trial, build| {
+    in_builds(s, Build::Shipped, async |trial, build| {
         trial.create(OLD, NEW).await?;
         trial.insert_ids(0, 1000).await?;
         let live = Live::caught_up(trial, build, json!({})).await?;

@@ -21,37 +21,55 @@ use scenario::Scenario;
 use tables::Variant::{self, Backfill, Rebalance, Rebuild};
 
 pub const CASES: &[Case] = &[
-    case("maintained_rebuilds_as_shipped", 2, |s| Box::pin(seeds(s, Rebuild, Shipped, "0..3"))),
-    case("maintained_rebuilds_in_the_test_build", 2, |s| Box::pin(seeds(s, Rebuild, Test, "3..6"))),
+    // Seeds 6, 9 and 15 have a sabotage that ends, and seed 11 one that does not. Seed 8 has no query log.
+    case("maintenance_during_rebuilds", 2, |s| Box::pin(seeds(s, Rebuild, Shipped, "1,2"))),
+    case("maintenance_during_sabotaged_rebuilds", ONE_SERVER, |s| Box::pin(seeds(s, Rebuild, Test, "9,11"))),
+    case("maintenance_during_backfills", ONE_SERVER, |s| Box::pin(seeds(s, Backfill, Shipped, "2,8"))),
+    case("maintenance_during_a_sabotaged_backfill", TWO_BY_ONE, |s| Box::pin(seeds(s, Backfill, Test, "15"))),
+    case("maintenance_during_rebalances", TWO_BY_ONE, |s| Box::pin(seeds(s, Rebalance, Shipped, "9,12"))),
+    case("maintenance_during_a_sabotaged_rebalance", UNEVEN, |s| Box::pin(seeds(s, Rebalance, Test, "6"))),
+    case("maintained_rebuilds_as_shipped", 2, |s| Box::pin(seeds(s, Rebuild, Shipped, "0..3"))).long(),
+    case("maintained_rebuilds_in_the_test_build", 2, |s| Box::pin(seeds(s, Rebuild, Test, "3..6"))).long(),
     case("maintained_rebuilds_on_one_server_as_shipped", ONE_SERVER, |s| {
         Box::pin(seeds(s, Rebuild, Shipped, "6..9"))
-    }),
+    })
+    .long(),
     case("maintained_rebuilds_on_one_server_in_the_test_build", ONE_SERVER, |s| {
         Box::pin(seeds(s, Rebuild, Test, "9..12"))
-    }),
-    case("maintained_backfills_as_shipped", ONE_SERVER, |s| Box::pin(seeds(s, Backfill, Shipped, "2..4"))),
+    })
+    .long(),
+    case("maintained_backfills_as_shipped", ONE_SERVER, |s| Box::pin(seeds(s, Backfill, Shipped, "2..4")))
+        .long(),
     case("maintained_backfills_in_the_test_build", ONE_SERVER, |s| {
         Box::pin(seeds(s, Backfill, Test, "0..2"))
-    }),
-    case("maintained_rebalances_as_shipped", TWO_BY_ONE, |s| Box::pin(seeds(s, Rebalance, Shipped, "2..4"))),
+    })
+    .long(),
+    case("maintained_rebalances_as_shipped", TWO_BY_ONE, |s| Box::pin(seeds(s, Rebalance, Shipped, "2..4")))
+        .long(),
     case("maintained_rebalances_in_the_test_build", TWO_BY_ONE, |s| {
         Box::pin(seeds(s, Rebalance, Test, "0..2"))
-    }),
+    })
+    .long(),
     case("maintained_backfills_on_replicas_in_the_test_build", 2, |s| {
         Box::pin(seeds(s, Backfill, Test, "5..7"))
-    }),
+    })
+    .long(),
     case("maintained_rebalances_on_replicas_in_the_test_build", UNEVEN, |s| {
         Box::pin(seeds(s, Rebalance, Test, "5..7"))
-    }),
+    })
+    .long(),
     case("maintained_backfills_of_other_views", ONE_SERVER, |s| {
         Box::pin(seeds(s, Backfill, Shipped, "8..14"))
-    }),
+    })
+    .long(),
     case("maintained_backfills_through_a_distributed_table", TWO_BY_ONE, |s| {
         Box::pin(seeds(s, Backfill, Test, "14..16"))
-    }),
+    })
+    .long(),
     case("maintained_rebalances_of_other_engines", TWO_BY_ONE, |s| {
         Box::pin(seeds(s, Rebalance, Shipped, "8..14"))
-    }),
+    })
+    .long(),
 ];
 
 /// The proxies' logs are emptied after so many seeds, because they would fill the memory.
