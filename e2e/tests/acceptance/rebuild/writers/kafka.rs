@@ -126,6 +126,8 @@ pub async fn exactly_once(s: &mut Stage, pipeline: Pipeline) -> Result<()> {
         s.env.operator(0)?.restart().await?;
     }
     s.rebuild_is("outcome", "Succeeded").await?;
+    // These messages spread over the topic's partitions, and so over the consumers of both replicas.
+    writers.acknowledged(10).await?;
     s.has_every_row(writers, (NEW_KEY, "1")).await?;
     if has_second_view {
         let ids = |table| {
