@@ -29,6 +29,7 @@ pub struct Stage {
     /// Of the names of databases; servers that are not ours keep those of earlier runs.
     prefix: String,
     platform_changed: bool,
+    servers_changed: bool,
     /// A case did what no other can play on: this stage is its last.
     pub spoilt: bool,
     /// Keys of the records that were removed after earlier cases. The operator may look for each once more.
@@ -63,6 +64,7 @@ impl Stage {
             databases,
             prefix,
             platform_changed: false,
+            servers_changed: false,
             spoilt: false,
             forgotten: Vec::new(),
             database,
@@ -87,9 +89,13 @@ impl Stage {
         self.env.control_plane.forget_publications().await?;
         self.tidy_servers().await?;
         self.forget_records().await?;
+        if std::mem::take(&mut self.servers_changed) {
+            self.restart_servers("").await?;
+        }
         if std::mem::take(&mut self.platform_changed) {
-            self.forget_patches().await?;
+            // In this order the spec mostly changes only once, and each change costs an examination.
             self.env.apply_platform().await?;
+            self.forget_patches().await?;
             self.set_statement_timeout(STATEMENT_TIMEOUT_DEFAULT).await?;
             self.examined().await?;
         }
@@ -150,7 +156,7 @@ impl Stage {
         Ok(())
     }
 
-    /// Takes out of the PublicationCluster the fields that its manifest does not have. Applying it again would leave those of
+    /// Takes out of the PublicationCluster the fields that its manifest does not have. Applying it again leaves those of
     /// another field manager, such as `kubectl patch`.
     async fn forget_patches(&self) -> Result<()> {
         let (plane, manifest) = (&self.env.control_plane, self.env.publication_cluster());
@@ -201,6 +207,21 @@ impl Stage {
         change(&mut cluster);
         self.env.apply(&cluster).await?;
         self.examined().await
+    }
+
+    /// Restarts every server with these settings, which last until the end of the case.
+    pub async fn restart_servers_with(&mut self, settings: &str) -> Result<()> {
+        self.servers_changed = true;
+        self.restart_servers(settings).await
+    }
+
+    async fn restart_servers(&mut self, settings: &str) -> Result<()> {
+        for member in 0..self.env.cluster.members.len() {
+            self.env.cluster.member(member)?.configure(settings).await?;
+            self.env.kill_member(member).await?;
+            self.env.restart_member(member).await?;
+        }
+        Ok(())
     }
 
     /// The operator has examined the PublicationCluster as it is now.

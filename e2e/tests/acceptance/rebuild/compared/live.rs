@@ -3,7 +3,7 @@
 use super::builds::Build;
 use crate::rebuild::bed::LONG;
 use crate::rebuild::trial::{Table, Trial, has_outcome, same_rows};
-use crate::stage::{Stage, expect};
+use crate::stage::expect;
 use publication_e2e::Result;
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::proxy::{Fault, Installed, Rule, StatementKind};
@@ -21,14 +21,6 @@ pub const REPLACING: Table = Table { engine: "ReplacingMergeTree", ..PLAIN };
 pub const REORDERED: &str = "PARTITION BY toYear(at) ORDER BY (user_id, id)";
 pub const MERGE: &str = "OPTIMIZE TABLE {table} FINAL SETTINGS optimize_throw_if_noop = 1";
 const PACE: Duration = Duration::from_millis(500);
-
-/// Restarts the only server with these settings. No other case can use the stage afterwards.
-pub async fn restart_with(s: &mut Stage, settings: &str) -> Result<()> {
-    s.spoilt = true;
-    s.env.cluster.member(0)?.configure(settings).await?;
-    s.env.kill_member(0).await?;
-    s.env.restart_member(0).await
-}
 
 impl Trial<'_> {
     /// Inserts one part.

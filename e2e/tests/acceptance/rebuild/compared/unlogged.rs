@@ -1,7 +1,7 @@
 //! The old table changes after the last comparison, on a server whose query log is off.
 
 use super::builds::{Build, in_builds};
-use super::live::{Live, MERGE, PLAIN, REORDERED, REPLACING, restart_with};
+use super::live::{Live, MERGE, PLAIN, REORDERED, REPLACING};
 use crate::rebuild::bed::USER;
 use crate::rebuild::trial::{Table, Trial, stops_with};
 use crate::stage::{Stage, expect};
@@ -20,7 +20,7 @@ pub enum Part {
 /// The log's table stays, with the rows that it has by now.
 async fn turn_the_log_off(s: &mut Stage) -> Result<()> {
     s.env.cluster.member(0)?.flush_query_log().await?;
-    restart_with(s, r#"<query_log remove="1"/>"#).await
+    s.restart_servers_with(r#"<query_log remove="1"/>"#).await
 }
 
 /// The audit of a plain table needs only the sums of the seal, which a restarted operator finds in the record.

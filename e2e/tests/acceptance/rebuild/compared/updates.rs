@@ -1,7 +1,7 @@
 //! UPDATEs of copied rows that a later change hides.
 
 use super::builds::{Build, in_builds};
-use super::live::{Live, PLAIN, REORDERED, restart_with};
+use super::live::{Live, PLAIN, REORDERED};
 use crate::rebuild::bed::LONG;
 use crate::rebuild::trial::Table;
 use crate::stage::Stage;
@@ -52,8 +52,10 @@ pub async fn overlapping(s: &mut Stage) -> Result<()> {
 /// The server lists only its last mutation, which is a DELETE that the candidate can repeat.
 // proves: Y-15
 pub async fn forgotten(s: &mut Stage) -> Result<()> {
-    restart_with(s, "<merge_tree><finished_mutations_to_keep>1</finished_mutations_to_keep></merge_tree>")
-        .await?;
+    s.restart_servers_with(
+        "<merge_tree><finished_mutations_to_keep>1</finished_mutations_to_keep></merge_tree>",
+    )
+    .await?;
     in_builds(s, Build::Shipped, async |trial, build| {
         trial.create(OLD, NEW).await?;
         trial.insert_ids(0, 1000).await?;

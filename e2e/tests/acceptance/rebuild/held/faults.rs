@@ -123,18 +123,3 @@ pub async fn late_replica(s: &mut Stage, is_shared: bool) -> Result<()> {
     switched(s).await?;
     undisturbed(s, writers, &["events"]).await
 }
-
-/// No later case uses these servers.
-pub async fn store_workloads_in_keeper(s: &mut Stage) -> Result<()> {
-    s.spoilt = true;
-    for member in 0..s.env.cluster.members.len() {
-        s.env
-            .cluster
-            .member(member)?
-            .configure("<workload_zookeeper_path>/workloads</workload_zookeeper_path>")
-            .await?;
-        s.env.kill_member(member).await?;
-        s.env.restart_member(member).await?;
-    }
-    Ok(())
-}

@@ -56,7 +56,9 @@ pub const CASES: &[Case] = &[
     }),
     case("held_writers_with_workloads_in_keeper", 2, |s| {
         Box::pin(async {
-            faults::store_workloads_in_keeper(s).await?;
+            // No later case uses these servers.
+            s.spoilt = true;
+            s.restart_servers_with("<workload_zookeeper_path>/workloads</workload_zookeeper_path>").await?;
             held(s, async |s| faults::late_replica(s, true).await).await
         })
     }),

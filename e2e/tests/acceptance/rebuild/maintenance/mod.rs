@@ -111,11 +111,6 @@ async fn play_in_batches(s: &Stage, scenarios: &[Scenario]) -> Result<()> {
 }
 
 async fn remove_query_logs(s: &mut Stage) -> Result<()> {
-    s.spoilt = true;
-    for member in 0..s.env.cluster.members.len() {
-        s.env.cluster.member(member)?.configure(r#"<query_log remove="1"/>"#).await?;
-        s.env.kill_member(member).await?;
-        s.env.restart_member(member).await?;
-    }
+    s.restart_servers_with(r#"<query_log remove="1"/>"#).await?;
     s.env.cluster.sql_everywhere("DROP TABLE IF EXISTS system.query_log SYNC").await
 }
