@@ -288,11 +288,23 @@ async fn for_other_users(client: &Client, object: &ExtendedCluster, operator: &s
 
 /// Everything that rebuilds, backfills and rebalances need in all databases of the object.
 pub(super) fn for_rebuilds(object: &PublicationCluster, user: &str, operator: &str) -> Vec<Statement> {
+    for_rebuilds_with(object, user, operator, Extras { backfill: true, rebalance: true, creates: true })
+}
+
+/// What the command adds to [`report`] for a `rebuildUser`, with these of its options.
+#[doc(hidden)]
+pub fn for_rebuilds_with(
+    object: &PublicationCluster,
+    user: &str,
+    operator: &str,
+    extras: Extras,
+) -> Vec<Statement> {
     let databases = scopes(object);
     let mut all = for_copy_and_pause(object, &databases, Some(user), operator);
     all.push(for_query_log(operator));
-    let extras = Extras { backfill: true, rebalance: true, creates: true };
-    all.extend(for_extras(object, &databases, Some(user), extras));
+    if extras.backfill || extras.rebalance || extras.creates {
+        all.extend(for_extras(object, &databases, Some(user), extras));
+    }
     all
 }
 
@@ -324,11 +336,12 @@ fn for_query_log(operator: &str) -> Statement {
 }
 
 /// What a `rebuildUser` may do besides copying rows.
-#[derive(Clone, Copy)]
-struct Extras {
-    backfill: bool,
-    rebalance: bool,
-    creates: bool,
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy)]
+pub struct Extras {
+    pub backfill: bool,
+    pub rebalance: bool,
+    pub creates: bool,
 }
 
 async fn for_each_rebuild_user(

@@ -177,7 +177,7 @@ impl Runner {
     }
 }
 
-pub(super) fn limits(cluster: &ExtendedCluster) -> QueryLimits {
+pub(crate) fn limits(cluster: &ExtendedCluster) -> QueryLimits {
     let given = cluster.additions().checks.clone().unwrap_or_default();
     // 0 would mean no limit.
     let positive = |value: Option<i64>| u64::try_from(value?).ok().filter(|value| *value > 0);

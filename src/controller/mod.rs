@@ -27,6 +27,9 @@ mod status_size_tests;
 mod upkeep;
 mod verdict;
 
+#[doc(hidden)]
+pub use rebuild::standalone::StandaloneRebuild;
+
 use crate::api::{ExtendedCluster, ExtendedPublication, ExtendedSet, ExtendedVerdict, PublicationApproval};
 use crate::environment::now;
 use crate::kubernetes::crds;

@@ -18,6 +18,7 @@ mod resolve;
 mod retention;
 mod scheduling;
 pub(crate) mod set;
+pub(super) mod standalone;
 pub(crate) mod status;
 
 pub(crate) use context::Context;

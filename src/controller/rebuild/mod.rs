@@ -4,6 +4,7 @@ mod leftovers;
 mod orphan;
 mod reconcile;
 mod report;
+pub(super) mod standalone;
 pub(super) mod status;
 
 pub(super) use reconcile::wake_if_awaited;

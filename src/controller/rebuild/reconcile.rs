@@ -212,7 +212,7 @@ pub(in crate::controller) fn wake_if_awaited(publication: &ExtendedPublication, 
     }
 }
 
-fn readiness(publication: Option<&ExtendedPublication>) -> Readiness {
+pub(super) fn readiness(publication: Option<&ExtendedPublication>) -> Readiness {
     let Some(status) = publication.and_then(|it| it.status.as_ref()) else {
         return Readiness::of(None, None);
     };
