@@ -179,3 +179,28 @@ impl Redesign {
         Ok(shape)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // proves: Y-16
+    #[test]
+    fn what_would_reach_beyond_its_clause_is_refused_before_a_server_sees_it() {
+        let target = Shape::parse("(`id` UInt64, `at` DateTime) ENGINE = MergeTree ORDER BY id").unwrap();
+        let migration = "CREATE TABLE events (id UInt64, at DateTime) ENGINE = MergeTree ORDER BY at ;\n\
+                         -- +goose Down\nDROP TABLE shop.events;";
+        let sql = |text: &str| Redesign { sql: Some(text.to_owned()), ..Redesign::default() };
+        let order_by = Redesign { order_by: Some("id) TTL (at".to_owned()), ..Redesign::default() };
+        let engine = Redesign { engine: Some("Log".to_owned()), ..Redesign::default() };
+        for (redesign, field, words) in [
+            (sql(migration), "definition.sql:", "begins in line 3"),
+            (sql("CREATE TABLE t CLONE AS shop.events"), "definition.sql:", "without AS"),
+            (order_by, "definition.orderBy:", "brackets"),
+            (engine, "definition.engine:", "MergeTree family"),
+        ] {
+            let message = redesign.draft(&target, &[]).unwrap_err().finding().message;
+            assert!(message.starts_with(field) && message.contains(words), "{message}");
+        }
+    }
+}
