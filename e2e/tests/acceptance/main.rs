@@ -67,7 +67,8 @@ fn main() {
     }
     let runtime = Arc::new(tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap());
     let stages = Arc::new(stage::Stages::new(external.clone()));
-    let mut selected = Selection::from_env(external.is_some(), arguments.filter.clone()).cases();
+    let selection = Selection::from_env(external.is_some(), arguments.filter.clone());
+    let mut selected = selection.cases();
     // Cases that can reuse a stage stay together. Large clusters and long cases go first, so that all threads end together.
     selected.sort_by_key(|(lane, case)| (*lane, Reverse(case.shape), !case.long));
     let trials = selected.into_iter().map(|(lane, case)| {
@@ -75,9 +76,10 @@ fn main() {
         let engine = external.as_ref().map_or(lane.name(), |external| &external.engine);
         trial::timed(engine, case.name, move || runtime.block_on(stages.run(case.shape, lane, case.play)))
     });
+    let files = rebuild::files::trials(&selection, &runtime);
     // What the operator uses of its rights counts when everything was played (tools/rights).
     begin_run().unwrap_or_else(|error| panic!("{error}"));
-    let conclusion = libtest_mimic::run(&arguments, trials.collect());
+    let conclusion = libtest_mimic::run(&arguments, files.into_iter().chain(trials).collect());
     runtime.block_on(stages.end());
     let left_out = conclusion.num_filtered_out + conclusion.num_ignored + conclusion.num_failed;
     if external.is_none() && conclusion.num_passed > 0 && left_out == 0 {

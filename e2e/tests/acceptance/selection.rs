@@ -67,6 +67,22 @@ impl Selection {
             .collect()
     }
 
+    /// The same for the case files of the area `rebuild`. None of them runs by default, or on servers that are not ours.
+    pub fn files<'a, T>(&self, files: &'a [T]) -> Vec<(Lane, &'a T)> {
+        let is_in_area =
+            self.areas.as_ref().is_none_or(|areas| areas.split_whitespace().any(|it| it == "rebuild"));
+        let lanes = match self.scope {
+            _ if !is_in_area => Vec::new(),
+            Scope::Default | Scope::Foreign => Vec::new(),
+            Scope::Remaining => vec![Lane::V25_8],
+            Scope::All(line) => vec![line],
+            Scope::Full => LINES.to_vec(),
+        };
+        let on_each_line = lanes.into_iter().flat_map(|lane| files.iter().map(move |file| (lane, file)));
+        let (share, shares) = share();
+        on_each_line.skip(share - 1).step_by(shares).collect()
+    }
+
     fn includes(&self, lane: Lane, case: &Case) -> bool {
         let is_named = self.filter.as_deref() == Some(case.name);
         if case.long && !is_named && !is_full_run() {

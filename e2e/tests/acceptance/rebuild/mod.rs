@@ -7,11 +7,11 @@ mod compared;
 mod defined;
 mod engines;
 mod faults;
+pub mod files;
 mod held;
 mod kills;
 mod maintenance;
 mod marks;
-mod migrations;
 mod model;
 mod neighbours;
 mod rebalance;
@@ -45,7 +45,6 @@ pub const AREA: &[&[Case]] = &[
     neighbours::CASES,
     backfill::CASES,
     backfill::inputs::CASES,
-    backfill::uncompared::CASES,
     rebalance::CASES,
     maintenance::CASES,
 ];
@@ -58,25 +57,12 @@ const CASES: &[Case] = &[
     case("rebuild_with_other_columns", ONE_SERVER, |s| Box::pin(with_other_columns(s))),
     case("rebuild_keeps_later_settings_and_comments", 2, |s| Box::pin(later_settings_and_comments(s))),
     case("rebuild_with_checks_and_approval", 2, |s| Box::pin(with_checks_and_approval(s))),
-    case("rebuild_of_merging_engines", ONE_SERVER, |s| Box::pin(engines::merging(s))),
     case("rebuild_of_replicated_merging_engines", 2, |s| Box::pin(engines::merging(s))),
     case("rebuild_without_memory_for_final", ONE_SERVER, |s| Box::pin(engines::without_memory_for_final(s))),
-    case("rebuild_that_would_change_rows", ONE_SERVER, |s| Box::pin(engines::would_change_rows(s))),
-    case("rebuild_with_foreign_block_numbers", ONE_SERVER, |s| Box::pin(engines::foreign_block_numbers(s))),
     case("rebuild_beside_an_earlier_merge", ONE_SERVER, |s| Box::pin(engines::earlier_merge(s))),
-    case("rebuild_that_would_join_null_keys", ONE_SERVER, |s| Box::pin(engines::joined_null_keys(s))),
-    case("rebuild_that_joins_narrow_sums", ONE_SERVER, |s| Box::pin(engines::joined_sums(s))),
     case("rebuild_follows_a_replaced_part", 2, |s| Box::pin(faults::part_replaced_after_the_proof(s))),
-    case("rebuild_keeps_the_later_row_of_a_chunk", ONE_SERVER, |s| Box::pin(engines::later_row(s))),
-    case("rebuild_after_lightweight_deletes", ONE_SERVER, |s| Box::pin(engines::lightweight_deletes(s))),
     case("rebuild_matches_the_model", 2, |s| Box::pin(model::seeds(s))).by_default(),
     case("rebuild_on_one_server_matches_the_model", ONE_SERVER, |s| Box::pin(model::seeds(s))).long(),
-    case("rebuild_migrations", 2, |s| Box::pin(migrations::of_keys_and_columns(s))),
-    case("rebuild_with_bad_expressions", 2, |s| Box::pin(migrations::with_bad_expressions(s))),
-    case("rebuild_with_a_deduplicating_profile", 2, |s| {
-        Box::pin(migrations::with_a_deduplicating_profile(s))
-    }),
-    case("rebuild_throttled_under_writes", 2, |s| Box::pin(migrations::throttled(s))),
     case("rebuild_refusals", ONE_SERVER, |s| Box::pin(refusals::before_the_start(s))),
     case("rebuild_backs_out", 2, |s| Box::pin(faults::backs_out(s))),
     case("rebuild_backs_out_of_a_broken_seal", ONE_SERVER, |s| Box::pin(faults::changed_after_the_seal(s))),

@@ -1,9 +1,8 @@
-//! Y-1, Y-9: bad input is refused before the target is touched.
+//! Y-1, Y-9: refusals that depend on the PublicationCluster or on the server's disks. The others are in `e2e/rebuilds/refusals/`.
 
-use super::bed::{NEW, USER};
+use super::bed::NEW;
 use crate::stage::{Stage, expect};
 use publication_e2e::Result;
-use publication_e2e::cluster::PUBLISHER;
 use publication_e2e::writers::EVENTS;
 use serde_json::json;
 
@@ -23,52 +22,17 @@ pub async fn before_the_start(s: &mut Stage) -> Result<()> {
     s.events().await?;
     refused(s, "new", "has no rebuildUser").await?;
     s.allow_rebuilds(|cluster| cluster["spec"]["accept"]["dependents"] = json!([])).await?;
-    refused(s, "absent", "events__pub_absent does not exist").await?;
 
-    s.merge_tree("events__pub_full", EVENTS, "", NEW).await?;
-    s.on_first("INSERT INTO {db}.events__pub_full VALUES (1, 1, 1)").await?;
-    refused(s, "full", "must be empty").await?;
-    s.merge_tree("events__pub_short", "id UInt64, at DateTime", "", "ORDER BY id").await?;
-    refused(s, "short", "does not store column user_id").await?;
-    s.merge_tree("events__pub_summed", EVENTS, "Summing", NEW).await?;
-    refused(s, "summed", "cannot prove that a SummingMergeTree").await?;
-    s.merge_tree("events__pub_list", "id Array(UInt8), user_id UInt32, at DateTime", "", NEW).await?;
-    refused(s, "list", "cannot be converted").await?;
     let path = s.env.cluster.members[0].spec.dir.join(&s.database);
     let full = format!("disk = disk(type = local, path = '{}/', keep_free_space_ratio = 1)", path.display());
     s.merge_tree("events__pub_cramped", EVENTS, "", &format!("{NEW} SETTINGS {full}")).await?;
     refused(s, "cramped", "add disk space").await?;
 
-    let hiding = format!("CREATE ROW POLICY hides ON {{db}}.* USING id > 5 TO {USER}");
-    let outside = "CREATE MATERIALIZED VIEW {db}.feed TO {db}.events AS SELECT * FROM {db}_other.source";
-    let source = format!("CREATE TABLE {{db}}_other.source ({EVENTS}) ENGINE = MergeTree ORDER BY id");
-    let memory = format!("CREATE TABLE {{db}}.memory ({EVENTS}) ENGINE = Memory");
-    let obstacles: [(&[&str], &str, &str); 4] = [
-        (&[&hiding], "DROP ROW POLICY hides ON {db}.*", "a row policy hides"),
-        (&["CREATE DATABASE {db}_other", &source, outside], "DROP VIEW {db}.feed", "has no access to"),
-        (
-            &[&memory, &outside.replace("{db}_other.source", "{db}.memory")],
-            "DROP VIEW {db}.feed",
-            "cannot be paused",
-        ),
-        // The publication's own admission.
-        (
-            &["CREATE MATERIALIZED VIEW {db}.reader TO {db}.memory AS SELECT * FROM {db}.events"],
-            "DROP VIEW {db}.reader",
-            "accept.dependents",
-        ),
-    ];
-    for (statements, removal, words) in obstacles {
-        for statement in statements {
-            s.on_first(statement).await?;
-        }
-        refused(s, "new", words).await?;
-        s.on_first(removal).await?;
-    }
-
-    s.on_first(&format!("REVOKE SYSTEM FLUSH LOGS ON *.* FROM {PUBLISHER}")).await?;
-    refused(s, "new", "SYSTEM FLUSH LOGS failed").await?;
-    s.grant_rebuilds().await?;
+    // The publication's own admission refuses this.
+    s.on_first(&format!("CREATE TABLE {{db}}.memory ({EVENTS}) ENGINE = Memory")).await?;
+    s.on_first("CREATE MATERIALIZED VIEW {db}.reader TO {db}.memory AS SELECT * FROM {db}.events").await?;
+    refused(s, "new", "accept.dependents").await?;
+    s.on_first("DROP VIEW {db}.reader").await?;
 
     let unwaited =
         "INSERT INTO {db}.events SETTINGS async_insert = 1, wait_for_async_insert = 0 VALUES (1, 1, 1)";

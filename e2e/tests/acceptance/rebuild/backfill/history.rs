@@ -1,101 +1,62 @@
 //! Targets that know more than their sources.
 
-use super::rollups::{DAILY, LATEST, Rollup, SOURCE, STATES, TAGGED, page_views};
-use crate::rebuild::trial::{Table, Trial, has_outcome, is_selected, play_all, same_rows, stops_with};
+use crate::rebuild::bed::LONG;
+use crate::rebuild::trial::{Table, Trial, has_outcome, same_rows, stops_with};
 use crate::stage::{Stage, expect};
 use publication_e2e::Result;
 use publication_e2e::proxy::{Fault, Rule, StatementKind};
 use serde_json::json;
 
-const DROP_JANUARY: &str = "ALTER TABLE {table}_raw DROP PARTITION 202601";
-const THIN_JANUARY: &str = "ALTER TABLE {table}_raw DELETE WHERE toMonth(at) = 1 AND id % 2 = 0";
-/// No merge has removed a row yet, but the next one will.
-const EXPIRE_JANUARY: &str = "ALTER TABLE {table}_raw MODIFY TTL at + INTERVAL 1 DAY WHERE toMonth(at) = 1 SETTINGS materialize_ttl_after_modify = 0";
-const CORRECT_JANUARY: &str = "INSERT INTO {table} VALUES ('2026-01-30', 1, 1, 0)";
-/// No total shrinks, because the backfill adds more to this key.
-const OUTWEIGHED: &str =
-    "INSERT INTO {table} SELECT day, site, 1, 1 FROM {table} WHERE day = '2026-02-03' LIMIT 1";
+const SOURCE: Table = Table {
+    columns: "id UInt64, site UInt32, at DateTime('UTC'), bytes UInt32",
+    engine: "MergeTree",
+    keys: "PARTITION BY toYYYYMM(at) ORDER BY (site, at)",
+};
+const DAILY: Table = Table {
+    columns: "day Date, site UInt32, views UInt64, traffic UInt64",
+    engine: "SummingMergeTree",
+    keys: "PARTITION BY toYYYYMM(day) ORDER BY (site, day)",
+};
+const QUERY: &str = "SELECT toDate(at) AS day, site, count() AS views, sum(bytes) AS traffic FROM {table}_raw GROUP BY day, site";
+const READ: &str = "SELECT * FROM {table} FINAL";
 
-#[derive(Clone, Copy, PartialEq)]
-enum Answer {
-    Keep,
-    Accept,
-    /// The loss arises just before the pause.
-    KeepLate,
+/// They are in January and February.
+fn page_views(first: u64, rows: u64) -> String {
+    let at = "toDateTime('2026-01-29', 'UTC') + number * 7919 % 500009";
+    format!("SELECT number, number % 5, {at}, number % 1000 FROM numbers({first}, {rows})")
 }
 
+/// A client corrects January in the target just before the pause.
 // proves: Y-13
-pub async fn lost(s: &mut Stage) -> Result<()> {
+pub async fn late_correction(s: &mut Stage) -> Result<()> {
     s.allow_rebuilds(|_| {}).await?;
-    let inputs = [
-        ("dropped", (&DAILY, DROP_JANUARY, Answer::Keep)),
-        ("accepted", (&DAILY, DROP_JANUARY, Answer::Accept)),
-        ("thinned_states", (&STATES, THIN_JANUARY, Answer::Keep)),
-        ("thinned_rows", (&TAGGED, THIN_JANUARY, Answer::Keep)),
-        ("expiring", (&DAILY, EXPIRE_JANUARY, Answer::Keep)),
-        ("outweighed", (&DAILY, OUTWEIGHED, Answer::Accept)),
-        ("late_correction", (&DAILY, CORRECT_JANUARY, Answer::KeepLate)),
-        (
-            "newer_version",
-            (&LATEST, "INSERT INTO {table} VALUES (7, 'manual', '2026-03-01')", Answer::Accept),
-        ),
-    ];
-    let inputs =
-        inputs.into_iter().filter(|(name, _)| is_selected(name)).map(|(name, it)| (name.to_owned(), it));
-    play_all(s, inputs, async |trial, (rollup, loss, answer)| play(trial, rollup, loss, answer).await).await
-}
-
-async fn play(trial: &Trial<'_>, rollup: &Rollup, loss: &str, answer: Answer) -> Result<()> {
-    trial.create_rollup(rollup.table, SOURCE).await?;
-    trial.create_beside("_wanted", rollup.table).await?;
-    trial.create_views("_wanted", rollup.queries).await?;
+    let trial = Trial::new(s, "corrected");
+    trial.create_rollup(DAILY, SOURCE).await?;
+    trial.create_beside("_wanted", DAILY).await?;
+    trial.create_views("_wanted", &[QUERY]).await?;
     // February lacks these rows, so it has to be recomputed.
-    trial
-        .sql(&format!(
-            "INSERT INTO {{table}}_raw {} WHERE number * 7919 % 500009 > 300000",
-            page_views(0, 500)
-        ))
-        .await?;
-    trial.create_views("", rollup.queries).await?;
+    let in_february = "number * 7919 % 500009 > 300000";
+    trial.sql(&format!("INSERT INTO {{table}}_raw {} WHERE {in_february}", page_views(0, 500))).await?;
+    trial.create_views("", &[QUERY]).await?;
     trial.sql(&format!("INSERT INTO {{table}}_raw {}", page_views(500, 2_000))).await?;
-    let spec = json!({"backfill": {}});
-    if answer == Answer::KeepLate {
-        let pause = format!("{}_raw` MODIFY SETTING max_parts", trial.target);
-        let held = trial
-            .stage
-            .env
-            .rule(Rule::new(Fault::HoldRequest).kind(StatementKind::Alter).containing(pause))?;
-        trial.start_with_only(spec).await?;
-        held.reached(1, crate::rebuild::bed::LONG).await?;
-        trial.sql(loss).await?;
-        held.release();
-        trial.sql(&loss.replace("{table}", "{table}_wanted")).await?;
-    } else {
-        trial.sql(loss).await?;
-        trial.start_with_only(spec).await?;
+
+    let pause = format!("{}_raw` MODIFY SETTING max_parts", trial.target);
+    let held = s.env.rule(Rule::new(Fault::HoldRequest).kind(StatementKind::Alter).containing(pause))?;
+    trial.start_with_only(json!({"backfill": {}})).await?;
+    held.reached(1, LONG).await?;
+    for table in ["{table}", "{table}_wanted"] {
+        trial.sql(&format!("INSERT INTO {table} VALUES ('2026-01-30', 1, 1, 0)")).await?;
     }
+    held.release();
     let status = trial.outcome().await?;
     stops_with(&status, "Blocked", "LostHistory")?;
-    let cause = match loss {
-        DROP_JANUARY => "vanish",
-        EXPIRE_JANUARY => "expire",
-        OUTWEIGHED => "directly",
-        _ => "shrink",
-    };
-    stops_with(&status, "Blocked", cause)?;
+    stops_with(&status, "Blocked", "shrink")?;
     let listed = status["error"]["message"].as_str().and_then(|it| it.rsplit(' ').next());
-    if loss != OUTWEIGHED {
-        expect("the partitions", &listed, &Some(if rollup.name == LATEST.name { "all" } else { "202601" }))?;
-    }
-    if answer == Answer::Accept {
-        trial.sql("TRUNCATE TABLE {table}_wanted").await?;
-        trial.sql(&format!("INSERT INTO {{table}}_wanted {}", rollup.queries[0])).await?;
-        trial.change(json!({"accept": ["LostHistory"]})).await?;
-    } else {
-        trial.change(json!({"backfill": {"keepPartitions": ["202601"]}})).await?;
-    }
+    expect("the partitions", &listed, &Some("202601"))?;
+
+    trial.change(json!({"backfill": {"keepPartitions": ["202601"]}})).await?;
     has_outcome(&trial.ending().await?, &["Succeeded"])?;
-    trial.has_rows(rollup.read, &rollup.read.replace("{table}", "{table}_wanted")).await
+    trial.has_rows(READ, "SELECT * FROM {table}_wanted FINAL").await
 }
 
 /// The first backfill takes its mark off the source while the second is suspended, and a merge then loses the block numbers.
@@ -103,13 +64,11 @@ async fn play(trial: &Trial<'_>, rollup: &Rollup, loss: &str, answer: Answer) ->
 pub async fn shared_source(s: &mut Stage) -> Result<()> {
     s.allow_rebuilds(|_| {}).await?;
     let (first, second) = (Trial::new(s, "first"), Trial::new(s, "second"));
-    first.create_rollup(DAILY.table, Table { keys: "ORDER BY id", ..SOURCE }).await?;
-    second.create(DAILY.table, DAILY.table).await?;
+    first.create_rollup(DAILY, Table { keys: "ORDER BY id", ..SOURCE }).await?;
+    second.create(DAILY, DAILY).await?;
     let source = format!("{}_raw", first.target);
-    let (query, before) = (
-        DAILY.queries[0].replace("{table}_raw", &format!("{{db}}.{source}")),
-        first.definitions(&source).await?,
-    );
+    let (query, before) =
+        (QUERY.replace("{table}_raw", &format!("{{db}}.{source}")), first.definitions(&source).await?);
     first.sql(&format!("INSERT INTO {{table}}_raw {}", page_views(0, 1_000))).await?;
     for trial in [&first, &second] {
         trial.create_views("", &[&query]).await?;
@@ -123,7 +82,7 @@ pub async fn shared_source(s: &mut Stage) -> Result<()> {
     second.change(json!({"suspend": false})).await?;
     has_outcome(&second.switch().await?, &["Succeeded"])?;
     for trial in [&first, &second] {
-        trial.has_rows(DAILY.read, &query).await?;
+        trial.has_rows(READ, &query).await?;
     }
     same_rows(0, first.definitions(&source).await?.iter(), before.iter())
 }

@@ -1,9 +1,7 @@
 //! Under inserts, each of the public shapes must give its readers the same answers as a table whose views were there from the start.
 
-use super::schemas::{FLOWS, LOCAL, MONTHLY, PLAIN_SESSIONS, SESSIONS, SHORTENED, Schema};
-use crate::rebuild::trial::{
-    Trial, error_names, has_outcome, play_selected, same_rows, stops_with, warns_of,
-};
+use super::schemas::{FLOWS, PLAIN_SESSIONS, SESSIONS, SHORTENED, Schema, TRACE_TIMES};
+use crate::rebuild::trial::{Trial, error_names, has_outcome, play_selected, same_rows, warns_of};
 use crate::stage::{Stage, expect};
 use publication_e2e::Result;
 use publication_e2e::cluster::Lane;
@@ -18,9 +16,7 @@ const RISKS: [&str; 3] = ["LostHistory", "OtherBatches", "Deduplication"];
 // proves: Y-12, Y-13
 pub async fn local(s: &mut Stage) -> Result<()> {
     s.allow_rebuilds(|_| {}).await?;
-    let mut inputs = LOCAL.map(|it| (it.name, it)).to_vec();
-    // 24.8 cannot create the view with a UNION.
-    inputs.retain(|(_, it)| s.lane != Lane::V24_8 || !it.views[0].contains("{union}"));
+    let inputs = [&TRACE_TIMES, &SHORTENED].map(|it| (it.name, it));
     play_selected(s, inputs, async |trial, schema| play(trial, schema, None).await).await
 }
 
@@ -77,35 +73,6 @@ async fn play(trial: &Trial<'_>, schema: &Schema, broker: Option<&str>) -> Resul
     client.judge().await
 }
 
-/// The daily rollup is busy, so only the pause can tell the rows that it lacks from those that are not copied yet.
-// proves: Y-13
-pub async fn lost_below_a_rollup(s: &mut Stage) -> Result<()> {
-    s.allow_rebuilds(|_| {}).await?;
-    let trial = &Trial::new(s, "thinned");
-    let mut client = Client::prepare(trial, &MONTHLY).await?;
-    trial.sql_with(0, "INSERT INTO {table} SELECT * FROM {table}_wanted", &[("log_queries", "0")]).await?;
-    trial.start_with_only(json!({"backfill": {}})).await?;
-    stops_with(&client.inserts_until_an_outcome().await?, "Blocked", "totals would shrink")?;
-    trial.remove().await
-}
-
-/// No sum of a ReplacingMergeTree can be compared, and the policy is gone before the next survey.
-// proves: Y-12
-pub async fn passing_row_policy(s: &mut Stage) -> Result<()> {
-    s.allow_rebuilds(|_| {}).await?;
-    let trial = &Trial::new(s, "filtered");
-    let mut client = Client::prepare(trial, &SHORTENED).await?;
-    trial.start(json!({"backfill": {}, "accept": ["LostHistory"]})).await?;
-    trial.caught_up().await?;
-    trial.sql("CREATE ROW POLICY half ON {table}_raw USING id % 2 TO rebuilder").await?;
-    client.insert(400).await?;
-    stops_with(&trial.outcome().await?, "Blocked", "row policy")?;
-    trial.sql("DROP ROW POLICY half ON {table}_raw").await?;
-    trial.change(json!({"cutover": "Automatic"})).await?;
-    has_outcome(&trial.ending().await?, &["Succeeded"])?;
-    client.judge().await
-}
-
 /// After a lightweight DELETE, the row count of a part does not say how many rows a chunk must read. The policy
 /// exists only while the INSERT of the first chunk or its checksum runs.
 // proves: Y-12
@@ -157,10 +124,6 @@ impl<'a> Client<'a> {
     async fn prepare(trial: &'a Trial<'a>, schema: &'a Schema) -> Result<Self> {
         trial.create_rollup(schema.table, schema.raw).await?;
         trial.create_beside("_wanted", schema.table).await?;
-        if let Some((table, query)) = schema.daily {
-            trial.create_beside("_daily", table).await?;
-            trial.create_views("_daily", &[query]).await?;
-        }
         let mut client = Self { trial, schema, into: "_raw", rows: 0, inserts: 0 };
         for (suffix, inserts) in [("_wanted", [700, 300]), ("", [100, 200])] {
             client.create_views(suffix).await?;
@@ -172,19 +135,12 @@ impl<'a> Client<'a> {
     }
 
     async fn create_views(&self, suffix: &str) -> Result<()> {
-        let attribute = |key| {
-            format!(
-                "SELECT toDate(Timestamp) AS day, '{key}' AS key, Attributes['{key}'] AS value FROM {{table}}_raw"
-            )
-        };
-        let union = Vec::from_iter((0..17).map(attribute)).join(" UNION ALL ");
-        let views = Vec::from_iter(self.schema.views.iter().map(|it| it.replace("{union}", &union)));
         let mut into = suffix.to_owned();
         if let Some(key) = self.schema.sharding_key {
             self.trial.distribute(suffix, key).await?;
             into += "_all";
         }
-        self.trial.create_views(&into, &Vec::from_iter(views.iter().map(String::as_str))).await
+        self.trial.create_views(&into, self.schema.views).await
     }
 
     /// The servers take turns.

@@ -7,10 +7,7 @@ pub struct Schema {
     pub raw: Table<'static>,
     /// Its values, over `number` and a time `t` in January or February.
     pub row: &'static str,
-    /// The rollup `{table}_daily` and its query, if the views read that.
-    pub daily: Option<(Table<'static>, &'static str)>,
     pub table: Table<'static>,
-    /// `{union}` stands for 17 SELECTs of attributes.
     pub views: &'static [&'static str],
     /// The views write through a Distributed table with this key.
     pub sharding_key: Option<&'static str>,
@@ -31,7 +28,6 @@ pub const TRACE_TIMES: Schema = Schema {
         keys: "PARTITION BY toDate(Timestamp) ORDER BY (Service, toDateTime(Timestamp))",
     },
     row: "t, hex(number % 211), number + 1, if(number % 5, number, 0), toString(number % 3), map(toString(number % 17), toString(number % 4)), number % 90",
-    daily: None,
     table: Table {
         columns: "TraceId String, Start DateTime, End DateTime",
         engine: "MergeTree",
@@ -44,29 +40,6 @@ pub const TRACE_TIMES: Schema = Schema {
     risks: &[],
     warning: "larger batches",
     read: "SELECT TraceId, min(Start), max(End) FROM {table} GROUP BY TraceId",
-};
-
-/// As in Lago.
-const STAMPED_STATES: Schema = Schema {
-    name: "stamped_states",
-    raw: Table {
-        columns: "customer String, at DateTime('UTC'), amount Decimal(38, 6)",
-        engine: "MergeTree",
-        keys: "PARTITION BY toYYYYMM(at) ORDER BY (customer, at)",
-    },
-    row: "toString(number % 11), t, number % 1000 / 8",
-    table: Table {
-        columns: "customer String, day Date, total AggregateFunction(sum, Decimal(38, 6)), events AggregateFunction(count), \
-                  aggregated_at DateTime64(3) DEFAULT now(), seen DateTime64(3)",
-        engine: "MergeTree",
-        keys: "ORDER BY (customer, day, seen)",
-    },
-    views: &[
-        "SELECT customer, toDate(at) AS day, sumState(amount) AS total, countState() AS events, now64(3) AS seen FROM {table}_raw GROUP BY customer, day",
-    ],
-    warning: "time of the backfill: aggregated_at, seen",
-    read: "SELECT customer, day, sumMerge(total), countMerge(events) FROM {table} GROUP BY ALL",
-    ..TRACE_TIMES
 };
 
 /// As in goflow2. Merges do not add up a map that has a column in the sorting key.
@@ -90,47 +63,6 @@ pub const FLOWS: Schema = Schema {
     risks: &["OtherBatches"],
     warning: "kindMap.bytes",
     read: "SELECT slot, network, kindMap.kind, sum(bytes), sum(flows) FROM {table} GROUP BY ALL",
-    ..TRACE_TIMES
-};
-
-/// As in HyperDX.
-const ATTRIBUTES: Schema = Schema {
-    name: "attributes",
-    table: Table {
-        columns: "day Date, key LowCardinality(String), value String, count UInt64",
-        engine: "SummingMergeTree",
-        keys: "PARTITION BY day ORDER BY (key, value)",
-    },
-    views: &[
-        "WITH pairs AS ({union}) SELECT day, key, value, count() AS count FROM pairs GROUP BY day, key, value",
-    ],
-    warning: "",
-    read: "SELECT * FROM {table} FINAL",
-    ..TRACE_TIMES
-};
-
-const USAGE: Table = Table {
-    columns: "time Date, service String, count SimpleAggregateFunction(sum, UInt64), mean AggregateFunction(avg, UInt64), \
-              slow AggregateFunction(quantilesExact(0.75), UInt64)",
-    engine: "AggregatingMergeTree",
-    keys: "PARTITION BY toYYYYMM(time) ORDER BY (service, time) TTL time + INTERVAL 30 YEAR",
-};
-
-/// As in Unkey.
-pub const MONTHLY: Schema = Schema {
-    name: "monthly",
-    daily: Some((
-        USAGE,
-        "SELECT toDate(Timestamp) AS time, Service AS service, count() AS count, avgState(Duration) AS mean, \
-         quantilesExactState(0.75)(Duration) AS slow FROM {table}_raw GROUP BY time, service",
-    )),
-    table: USAGE,
-    views: &[
-        "SELECT toStartOfMonth(time) AS time, service, sum(count) AS count, avgMergeState(mean) AS mean, \
-              quantilesExactMergeState(0.75)(slow) AS slow FROM {table}_daily GROUP BY time, service",
-    ],
-    warning: "not compared: mean, slow",
-    read: "SELECT time, service, sum(count), avgMerge(mean), quantilesExactMerge(0.75)(slow) FROM {table} GROUP BY ALL",
     ..TRACE_TIMES
 };
 
@@ -183,25 +115,3 @@ pub const PLAIN_SESSIONS: Schema = Schema {
     risks: &[],
     ..SESSIONS
 };
-
-/// As in SigNoz. A span and its parent are in one insert and one partition, but far apart in their part.
-const CALLS: Schema = Schema {
-    name: "calls",
-    raw: Table { keys: "ORDER BY (Service, Timestamp)", ..TRACE_TIMES.raw },
-    table: Table {
-        columns: "caller String, callee String, calls SimpleAggregateFunction(sum, UInt64)",
-        engine: "AggregatingMergeTree",
-        keys: "ORDER BY (caller, callee)",
-    },
-    views: &[
-        "SELECT A.Service AS caller, B.Service AS callee, count(*) AS calls FROM {table}_raw AS A, {table}_raw AS B \
-         WHERE A.Service != B.Service AND A.SpanId = B.ParentId GROUP BY caller, callee",
-        "SELECT Service AS caller, 'database' AS callee, count() AS calls FROM {table}_raw WHERE Attributes['3'] != '' GROUP BY caller",
-    ],
-    risks: &["OtherBatches"],
-    warning: "",
-    read: "SELECT * FROM {table} FINAL",
-    ..TRACE_TIMES
-};
-
-pub const LOCAL: [&Schema; 6] = [&TRACE_TIMES, &MONTHLY, &SHORTENED, &STAMPED_STATES, &ATTRIBUTES, &CALLS];

@@ -6,7 +6,6 @@ mod hidden;
 mod large;
 mod left_out;
 mod live;
-mod public;
 mod report;
 mod unlogged;
 mod updates;
@@ -41,7 +40,6 @@ pub const CASES: &[Case] = &[
     case("rebuild_compared_large_before_the_pause", ONE_SERVER, |s| {
         Box::pin(large::dropped_part(s, Moment::BeforeThePause))
     }),
-    case("rebuild_compared_on_public_schemas", ONE_SERVER, |s| Box::pin(public::merged_candidate(s))),
     case("rebuild_compared_reports_expiring_rows", ONE_SERVER, |s| Box::pin(report::expiring_rows(s))),
     case("rebuild_compared_reports_an_unsummed_column", ONE_SERVER, |s| Box::pin(report::unsummed_column(s))),
     case("rebuild_compared_reports_a_difference", ONE_SERVER, |s| Box::pin(report::difference(s))),

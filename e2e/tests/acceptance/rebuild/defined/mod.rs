@@ -28,12 +28,8 @@ pub const CASES: &[Case] = &[
     case("rebuild_defined_with_a_new_ttl", ONE_SERVER, |s| Box::pin(refusals::new_ttl(s))),
     case("rebuild_defined_by_the_sample_job", ONE_SERVER, |s| Box::pin(command::job(s))),
     case("rebuild_defined_where_an_alter_would_do", ONE_SERVER, |s| Box::pin(command::alter_instead(s))),
-    case("rebuild_defined_with_columns", ONE_SERVER, |s| Box::pin(refusals::columns(s))),
     case("rebuild_defined_with_a_dropped_column_that_stays", ONE_SERVER, |s| {
         Box::pin(refusals::undropped(s))
-    }),
-    case("rebuild_defined_with_another_column_for_its_ttl", ONE_SERVER, |s| {
-        Box::pin(refusals::column_of_a_ttl(s))
     }),
     case("rebuild_defined_again_beside_that_of_another_author", ONE_SERVER, |s| {
         Box::pin(repeated::beside_another(s))

@@ -1,6 +1,5 @@
 //! Y-4, Y-9: what a rebuild does to those who write to the table.
 
-mod columns;
 mod kafka;
 mod pause;
 
@@ -8,7 +7,6 @@ use crate::case::{Case, case};
 use crate::shapes::ONE_SERVER;
 
 pub const CASES: &[Case] = &[
-    case("rebuild_writers_of_changed_columns", ONE_SERVER, |s| Box::pin(columns::changed(s))),
     case("rebuild_pause_waits_for_a_slow_replica", 2, |s| Box::pin(pause::slow_replica(s))),
     case("rebuild_pause_does_not_grow_with_the_table", 2, |s| Box::pin(pause::bounded(s))),
     case("rebuild_pause_is_shown_and_reported", 2, |s| Box::pin(pause::shown_and_reported(s))).by_default(),

@@ -1,0 +1,19 @@
+# The table would keep only the count of the last insert.
+# proves: Y-12
+steps:
+  - sql: |
+      CREATE TABLE raw (
+        id UInt64, site UInt32, visitor UInt64, at DateTime('UTC'), path LowCardinality(String), bytes UInt32, seconds Float64,
+        country Nullable(String), tags Array(String), date Date MATERIALIZED toDate(at), is_home ALIAS path = '/0')
+        ENGINE = MergeTree PARTITION BY toYYYYMM(at) ORDER BY (site, at);
+      CREATE TABLE target (day Date, site UInt32, views UInt64, traffic UInt64)
+        ENGINE = ReplacingMergeTree PARTITION BY toYYYYMM(day) ORDER BY (site, day);
+      CREATE TABLE target__pub_new AS target;
+      INSERT INTO raw
+        SELECT number, number % 5, intHash32(number) % 200, toDateTime('2026-01-29', 'UTC') + number * 7919 % 500009,
+        concat('/', toString(number % 7)), number % 1000, number % 97 / 10, ['de', 'fr', NULL][number % 3 + 1],
+        arrayMap(n -> toString(n), range(number % 3)) FROM numbers(0, 100);
+      CREATE MATERIALIZED VIEW to_target TO target AS
+        SELECT date AS day, site, count() AS views FROM raw GROUP BY ALL;
+  - rebuild: {candidate: target__pub_new, backfill: {}}
+  - expect: {status: Blocked, error: ["column views"], untouched: true}

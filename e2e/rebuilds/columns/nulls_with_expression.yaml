@@ -1,0 +1,13 @@
+# A column is no longer Nullable, and an expression replaces its NULLs.
+# proves: Y-1, Y-5
+steps:
+  - sql: |
+      CREATE TABLE target (id UInt64, ended_at Nullable(UInt32)) ENGINE = ReplicatedMergeTree('/{db}/target', 'r1') ORDER BY id;
+      CREATE TABLE target__pub_new (id UInt64, ended_at UInt32)
+        ENGINE = ReplicatedMergeTree('/{db}/target__pub_new', 'r1') ORDER BY id;
+      INSERT INTO target SELECT number, nullIf(number % 10, 3) FROM numbers(1000);
+  - rebuild: {candidate: target__pub_new, columns: {ended_at: 'ifNull(ended_at, 77)'}, accept: [ChangedColumns]}
+  - expect: {status: Succeeded}
+  - rows:
+      of: SELECT * FROM target
+      equal: SELECT number, if(number % 10 = 3, 77, number % 10) FROM numbers(1000)

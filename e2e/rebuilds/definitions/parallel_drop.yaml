@@ -1,0 +1,19 @@
+# The CREATE has a DROP beside it.
+# proves: Y-16
+steps:
+  - sql: |
+      CREATE TABLE target (id UInt64, user_id UInt32, at DateTime) ENGINE = MergeTree PARTITION BY toYYYYMM(at) ORDER BY id;
+      INSERT INTO target SELECT number, intHash32(number) % 100000, toDateTime('2026-01-01', 'UTC') + number * 7919 % 6700000
+        FROM numbers(20000);
+  - rebuild:
+      definition:
+        sql: |
+          CREATE TABLE target (id UInt64, user_id UInt32, at DateTime) ENGINE = MergeTree ORDER BY at
+            TTL at PARALLEL WITH DROP TABLE {db}.target
+  - expect: {status: Blocked, error: ["definition.sql:", "one CREATE TABLE"], untouched: true}
+  - rows:
+      of: SELECT count() FROM system.tables WHERE database = '{db}' AND startsWith(name, 'target__pub_')
+      equal: SELECT 0
+  - rows:
+      of: SELECT count(), max(id) + 1 FROM target
+      equal: SELECT 20000, 20000

@@ -1,0 +1,13 @@
+# A column of the TTL gets another type, so the same TTL may delete rows sooner.
+# proves: Y-16
+grants: [--rebuild-creates]
+steps:
+  - sql: |
+      CREATE TABLE target (id UInt64, at DateTime('UTC'), born DateTime('UTC'), due Date DEFAULT toDate(born) + 9)
+        ENGINE = MergeTree ORDER BY id TTL greatest(toDate(at), due) + INTERVAL 1 DAY
+  - rebuild:
+      definition:
+        sql: |
+          (id UInt64, at Date, born DateTime('UTC'), due Date DEFAULT toDate(born) + 9) ENGINE = MergeTree ORDER BY id
+            TTL greatest(toDate(at), due) + INTERVAL 1 DAY
+  - expect: {status: Blocked, error: [LostHistory], untouched: true}

@@ -1,0 +1,13 @@
+# A view feeds the target from a Memory table, which has no setting that pauses inserts.
+# proves: Y-1, Y-4
+steps:
+  - sql: |
+      CREATE TABLE target (id UInt64, user_id UInt32, at DateTime) ENGINE = MergeTree PARTITION BY toYYYYMM(at) ORDER BY id;
+      CREATE TABLE target__pub_new (id UInt64, user_id UInt32, at DateTime)
+        ENGINE = MergeTree PARTITION BY user_id % 2 ORDER BY (user_id, at);
+      INSERT INTO target SELECT number, intHash32(number) % 100000, toDateTime('2026-01-01', 'UTC') + number * 7919 % 6700000
+        FROM numbers(20000);
+      CREATE TABLE in_memory (id UInt64, user_id UInt32, at DateTime) ENGINE = Memory;
+      CREATE MATERIALIZED VIEW feed TO target AS SELECT * FROM in_memory;
+  - rebuild: {candidate: target__pub_new}
+  - expect: {status: Blocked, error: ["cannot be paused"], untouched: true}

@@ -1,0 +1,13 @@
+# A client sends RowBinary without a column list, and a column becomes LowCardinality. The writer still works after the switch.
+# proves: Y-9
+steps:
+  - sql: |
+      CREATE TABLE target (n UInt8, tenant UInt8, uid String) ENGINE = MergeTree ORDER BY n;
+      CREATE TABLE target__pub_new (n UInt8, tenant UInt8, uid LowCardinality(String)) ENGINE = MergeTree ORDER BY n;
+  - sql: "INSERT INTO {db}.target FORMAT RowBinary\n\u0001\u0002\u0001x"
+  - rebuild: {candidate: target__pub_new}
+  - expect: {status: Succeeded}
+  - sql: "INSERT INTO {db}.target FORMAT RowBinary\n\u0001\u0002\u0001x"
+  - rows:
+      of: SELECT n, tenant, count(), uniqExact(*) FROM target GROUP BY n, tenant
+      equal: SELECT 1, 2, 2, 1

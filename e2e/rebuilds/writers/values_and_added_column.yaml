@@ -1,0 +1,10 @@
+# A client sends VALUES without a column list, and a column is added. The writer would fail or store other values, so the
+# rebuild waits.
+# proves: Y-9
+steps:
+  - sql: |
+      CREATE TABLE target (n UInt8, tenant UInt8, uid String) ENGINE = MergeTree ORDER BY n;
+      CREATE TABLE target__pub_new (n UInt8, tenant UInt8, uid String, more UInt8) ENGINE = MergeTree ORDER BY n;
+  - sql: INSERT INTO {db}.target VALUES (1, 2, 'x')
+  - rebuild: {candidate: target__pub_new}
+  - expect: {status: Blocked, error: ["by position", ChangedColumns], untouched: true}

@@ -1,0 +1,16 @@
+# A materialized view selects every column, and two columns change places. The writer still works after the switch.
+# proves: Y-9
+steps:
+  - sql: |
+      CREATE TABLE target (n UInt8, tenant UInt8, uid String) ENGINE = MergeTree ORDER BY n;
+      CREATE TABLE target__pub_new (tenant UInt8, n UInt8, uid String) ENGINE = MergeTree ORDER BY n;
+  - sql: |
+      CREATE TABLE inlet AS target ENGINE = Null;
+      CREATE MATERIALIZED VIEW to_target TO target AS SELECT * FROM inlet;
+      INSERT INTO inlet VALUES (1, 2, 'x');
+  - rebuild: {candidate: target__pub_new}
+  - expect: {status: Succeeded}
+  - sql: INSERT INTO inlet VALUES (1, 2, 'x')
+  - rows:
+      of: SELECT n, tenant, count(), uniqExact(*) FROM target GROUP BY n, tenant
+      equal: SELECT 1, 2, 2, 1
