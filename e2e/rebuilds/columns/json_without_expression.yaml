@@ -8,7 +8,7 @@ steps:
         ENGINE = ReplicatedMergeTree('/{db}/target__pub_new', 'r1') ORDER BY id;
       INSERT INTO target SELECT number, concat('{"plan": "free", "cart": {"items": ', toString(number), '}}') FROM numbers(1000);
   - rebuild: {candidate: target__pub_new, accept: [ChangedColumns]}
-  - expect: {status: Blocked, error: [properties, "--set"]}
+  - expect: {status: Failed, error: [properties, "--set"]}
   - rows:
       of: SELECT id, JSONExtractString(properties, 'plan'), JSONExtractInt(properties, 'cart', 'items') FROM target
       equal: SELECT number, 'free', number FROM numbers(1000)

@@ -12,7 +12,7 @@ steps:
       INSERT INTO raw SELECT number % 50, 'basic' FROM numbers(100);
       OPTIMIZE TABLE raw FINAL;
   - rebuild: {candidate: target__pub_new, backfill: {}}
-  - expect: {status: Blocked, error: [Deduplication]}
+  - expect: {status: Failed, error: [Deduplication]}
   - rows:
       of: SELECT * FROM target FINAL
       equal: SELECT number, 'basic' FROM numbers(50)
