@@ -36,6 +36,8 @@ pub(in crate::driver::rebuild) struct Pace {
     pub(in crate::driver::rebuild) most_halvings: u32,
     /// How often a merge or a DELETE has replaced the part that is being sliced. Larger slices get through between two of them.
     pub(super) lost_slices: u32,
+    /// The prefix of the view or the pass that has sliced a part last.
+    slicer: Option<String>,
     /// These three count since the last chunk that was proved, or the last failure.
     failures: u32,
     pub(super) mismatches: u32,
@@ -90,6 +92,19 @@ impl Pace {
         self.successes += 1;
         if self.successes.is_multiple_of(RECOVERY_CHUNKS) {
             self.effort.halvings = self.effort.halvings.saturating_sub(1);
+        }
+    }
+
+    /// This method is still in the middle of a part, or has just lost so many first slices.
+    pub(super) fn goes_on_slicing(&mut self, method: &Method, lost_slices: u32) {
+        self.lost_slices += lost_slices;
+        self.slicer = Some(method.prefix().to_owned());
+    }
+
+    /// The chunks of one view must not make those of another small again, whose part would then never get through.
+    pub(super) fn ends_slicing(&mut self, method: &Method) {
+        if self.slicer.as_ref().is_none_or(|it| *it == method.prefix()) {
+            self.lost_slices = 0;
         }
     }
 

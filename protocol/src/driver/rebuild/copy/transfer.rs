@@ -155,8 +155,11 @@ async fn prove(
             Verdict::Different { weight } => mismatch = mismatch.max(weight),
         }
     }
-    let is_slicing = lost_slices > 0 || round.run.record.groups.iter().any(|group| group.sliced.is_some());
-    round.pace.lost_slices = if is_slicing { round.pace.lost_slices + lost_slices } else { 0 };
+    if lost_slices > 0 || round.run.record.groups.iter().any(|group| group.sliced.is_some()) {
+        round.pace.goes_on_slicing(round.method, lost_slices);
+    } else {
+        round.pace.ends_slicing(round.method);
+    }
     round.pace.mismatches = if mismatch > 0 { round.pace.mismatches + mismatch } else { 0 };
     Ok(bytes)
 }
