@@ -1,7 +1,8 @@
 //! What a case file can say. `docs/internals/testing.md` has the same for its authors.
 
-use publication_e2e::Result;
+use publication_e2e::cluster::Lane;
 use publication_e2e::error::Context;
+use publication_e2e::{Error, Result};
 use serde::Deserialize;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
@@ -85,7 +86,24 @@ impl CaseFile {
         let text = std::fs::read_to_string(path).context(&name)?;
         // Read directly from YAML, each step would need a tag such as `!sql`.
         let document: Value = serde_yaml::from_str(&text).context(&name)?;
-        serde_json::from_value(document).context(&name)
+        let file: Self = serde_json::from_value(document).context(&name)?;
+        file.mistake().map_or(Ok(file), |mistake| Err(Error::other(name, mistake)))
+    }
+
+    /// Finds what would let the file pass without testing what it says.
+    fn mistake(&self) -> Option<&'static str> {
+        let is_rebuild = |step: &Step| matches!(step, Step::Rebuild(_));
+        let has_expectation = |steps: &[Step]| steps.iter().any(|step| matches!(step, Step::Expect(_)));
+        if !has_expectation(&self.steps) || !self.steps.split(is_rebuild).skip(1).all(has_expectation) {
+            return Some(
+                "an `expect` step must follow each `rebuild` step, because only that runs the rebuild",
+            );
+        }
+        let is_tested = |version: &String| [Lane::V24_8, Lane::V25_8].iter().any(|it| it.name() == version);
+        if !self.not_on.iter().all(is_tested) {
+            return Some("`notOn` is \"24.8\" or \"25.8\"");
+        }
+        None
     }
 }
 

@@ -55,7 +55,7 @@ fn files_in(folder: &Path) -> Vec<PathBuf> {
         let path = entry.unwrap().path();
         if path.is_dir() {
             files.extend(files_in(&path));
-        } else if path.extension().is_some_and(|it| it == "yaml") {
+        } else {
             files.push(path);
         }
     }

@@ -23,8 +23,6 @@ struct Play<'a> {
 }
 
 pub async fn play(server: &Server, file: &CaseFile) -> Result<()> {
-    let has_expectation = file.steps.iter().any(|step| matches!(step, Step::Expect(_)));
-    expect("whether the file has an `expect` step", &has_expectation, &true)?;
     let mut play = Play { database: Database::create(server, &file.grants).await?, rebuild: None };
     let played = play.steps(&file.steps).await;
     let deleted = play.delete_rebuild().await;
@@ -53,7 +51,12 @@ impl Play<'_> {
             Step::Expect(expected) => run_and_judge(&self.database, rebuild?, expected).await?,
             Step::Rows { of, equal } => {
                 let (found, wanted) = (self.database.query(of).await?, self.database.query(equal).await?);
-                expect("whether `equal` gives any row", &!wanted.is_empty(), &true)?;
+                if wanted.is_empty() {
+                    return Err(Error::other(
+                        "`equal` gives no row",
+                        "to expect none, compare count() with 0",
+                    ));
+                }
                 same_rows(0, found.lines(), wanted.lines())?;
             }
         }
@@ -94,7 +97,9 @@ async fn run_and_judge(database: &Database<'_>, rebuild: &mut Rebuild, expected:
 }
 
 fn judge_status(status: &Value, expected: &Expectation) -> Result<()> {
-    expect(&format!("the status {status}"), &State::of(status), &Some(expected.status))?;
+    if State::of(status) != Some(expected.status) {
+        return Err(Error::other(format!("the rebuild is not {:?}", expected.status), status));
+    }
     let error = status.get("errorDetails").unwrap_or(&status["error"]);
     for (texts, is_wanted) in [(&expected.error, true), (&expected.not_in_error, false)] {
         for text in texts {

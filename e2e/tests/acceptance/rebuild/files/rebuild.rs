@@ -14,6 +14,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 use uuid::Uuid;
 
+const CRD: &str = include_str!("../../../../../crds/tablerebuilds.yaml");
 const TARGET: &str = "target";
 /// The controller waits for up to seconds between two passes. This only keeps a waiting rebuild from using a whole core.
 const BETWEEN_PASSES_MAX: Duration = Duration::from_millis(50);
@@ -58,14 +59,21 @@ impl Rebuild {
             self.object["spec"][field] =
                 serde_json::from_str(&database.fill_in(&value.to_string())).context(field)?;
         }
+        let crd: Value = serde_yaml::from_str(CRD).context("the CRD")?;
+        let schema = &crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"];
+        if let Some(field) = unknown_field(&self.object["spec"], schema) {
+            return Err(Error::other("the spec", format!("a TableRebuild has no field `{field}`")));
+        }
         let generation = &mut self.object["metadata"]["generation"];
         *generation = json!(generation.as_u64().unwrap() + 1);
         Ok(())
     }
 
-    /// Runs passes until the status has this state or any outcome.
+    /// Runs passes until the status has this state or any outcome, or waits for a manual cutover.
     pub async fn run_until(&mut self, wanted: State) -> Result<Value> {
-        self.run(|status| status["outcome"].is_string() || State::of(status) == Some(wanted)).await?;
+        let is_manual = self.object["spec"]["cutover"] == "Manual";
+        let last = if is_manual && wanted == State::Succeeded { State::CaughtUp } else { wanted };
+        self.run(|status| status["outcome"].is_string() || State::of(status) == Some(last)).await?;
         Ok(self.status.clone())
     }
 
@@ -124,6 +132,15 @@ impl Rebuild {
         expect("the ALTERs of the target", &sent.len(), &0)?;
         expect("the target", &tables(database).await?.get(TARGET), &self.tables_before.get(TARGET))
     }
+}
+
+/// Finds a field that an API server would refuse, and that the operator would ignore.
+fn unknown_field<'a>(object: &'a Value, schema: &Value) -> Option<&'a str> {
+    let known = schema.get("properties")?;
+    object.as_object()?.iter().find_map(|(field, value)| match known.get(field) {
+        Some(schema) => unknown_field(value, schema),
+        None => Some(field.as_str()),
+    })
 }
 
 async fn tables(database: &Database<'_>) -> Result<BTreeMap<String, Table>> {

@@ -25,15 +25,21 @@ pub const CASES: &[Case] = &[
         })
     }),
     case("rebalance_is_not_taken_back_in_part", UNEVEN, |s| Box::pin(live::only_forwards(s))),
-    case("rebalance_to_two_shards", UNEVEN, |s| Box::pin(matches_a_fresh_insert(s, &[1], &[&[1, 1]], &KEYS))),
+    case("rebalance_to_two_shards", UNEVEN, |s| Box::pin(matches_a_fresh_insert(s, &[1], &[&[1, 1]], &KEYS)))
+        .long(),
+    case("rebalance_matches_a_fresh_insert", TWO_BY_ONE, |s| {
+        Box::pin(matches_a_fresh_insert(s, &[1], &[&[1, 4]], &KEYS[1..3]))
+    }),
     case("rebalance_to_three_shards", THREE_SHARDS, |s| {
         Box::pin(matches_a_fresh_insert(s, &[0, 1], &[&[1, 1, 1], &[1, 4, 2], &[0, 1, 6]], &KEYS[..3]))
-    }),
+    })
+    .long(),
     case("rebalance_empties_a_shard", TWO_BY_ONE, |s| Box::pin(neighbours::empty_a_shard(s))),
     case("rebalance_before_a_backfill", TWO_BY_ONE, |s| Box::pin(neighbours::backfill_of_moved_keys(s))),
     case("rebalance_of_one_key_on_several_shards", THREE_SHARDS, |s| {
         Box::pin(contests::one_key_on_several_shards(s))
-    }),
+    })
+    .long(),
     case("rebalance_of_updated_sessions", UNEVEN, |s| Box::pin(sessions::updated_on_their_new_shards(s))),
     case("rebalance_after_the_remedy_for_two_states", TWO_BY_ONE, |s| Box::pin(contests::remedied(s))),
     case("rebalance_of_a_part_that_merges_before_its_scan", TWO_BY_ONE, |s| {
