@@ -106,7 +106,6 @@ pub const SESSIONS: Schema = Schema {
     risks: &["LostHistory"],
     warning: "",
     read: "SELECT session, min(first), sum(events), uniqExactMerge(ids) FROM {table} GROUP BY ALL",
-    ..TRACE_TIMES
 };
 
 pub const PLAIN_SESSIONS: Schema = Schema {

@@ -37,7 +37,7 @@ pub async fn two_views(s: &mut Stage) -> Result<()> {
         }))
     });
     let after_each_chunk = Rule::new(Fault::Around(hook)).kind(StatementKind::Insert).lasting();
-    let merging = s.env.rule(after_each_chunk.containing(&trial.chunk_statement()))?;
+    let merging = s.env.rule(after_each_chunk.containing(trial.chunk_statement()))?;
     trial.start(json!({"backfill": {}, "maxChunkRows": 400})).await?;
     tokio::select! {
         status = trial.caught_up() => drop(status?),
