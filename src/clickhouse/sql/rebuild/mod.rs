@@ -68,8 +68,8 @@ pub(in crate::clickhouse) fn snapshot(ask: &SnapshotRequest) -> Vec<Inner> {
         ));
         if ask.with_detached {
             reads.push(format!(
-            "SELECT database, table, ifNull(partition_id, '') FROM system.detached_parts WHERE {these} AND reason = '' LIMIT 1 BY database, table"
-        ));
+                "SELECT database, table, ifNull(partition_id, '') FROM system.detached_parts WHERE {these} AND reason = '' LIMIT 1 BY database, table"
+            ));
         }
     }
     reads.into_iter().map(Inner).collect()
