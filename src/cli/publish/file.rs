@@ -60,6 +60,7 @@ impl Spelling {
             escapes: is(&self.dialect, "tsv"),
             decimal_comma: is(&self.decimal_mark, "comma"),
             day_first: is(&self.date_order, "dmy"),
+            date_separator: None,
             unix_times: self.unix_time.clone(),
             skip_lines: self.skip_lines.unwrap_or(0),
             ignored: self.ignore_column.clone(),

@@ -3,6 +3,7 @@
 use super::block::Block;
 use super::fields::Fields;
 use super::lines::{Lines, ROW_BYTES_MAX};
+use super::locale::Locale;
 use super::upload::{Rows, Step};
 use super::values::{Field, Kind};
 use super::{Error, File, Header, Layout, Result, refused, title, unreadable};
@@ -103,6 +104,7 @@ struct Table {
     header: Vec<u8>,
     names: Vec<String>,
     fields: Fields,
+    locale: Locale,
     /// None for TSV, whose escapes the server resolves.
     block: Option<Block>,
     /// The columns that the header leaves without a name, unless they are ignored.
@@ -136,10 +138,12 @@ pub(super) fn layout(mut lines: Lines, file: &File, header: &mut Header) -> Resu
     let has_tabs = row.delimiter == b'\t';
     let written = Fields::new(&fields, file, !has_tabs);
     let block = is_csv.then(|| Block::new(&fields, !has_tabs));
+    let may_group_digits = row.delimiter != b',' && row.escapes != Some(true);
+    let locale = Locale::new(&fields, file, may_group_digits);
     Ok(Layout {
         format: if is_csv { "Native" } else { "TabSeparated" },
         fields,
-        may_group_digits: row.delimiter != b',' && row.escapes != Some(true),
+        may_group_digits,
         rows: Box::new(Table {
             lines,
             header: row.text.clone(),
@@ -147,6 +151,7 @@ pub(super) fn layout(mut lines: Lines, file: &File, header: &mut Header) -> Resu
             unnamed: (0..names.len()).filter(|at| names[*at].is_empty() && !header.ignores("")).collect(),
             names,
             fields: written,
+            locale,
             block,
         }),
     })
@@ -239,6 +244,10 @@ fn could_be_row(line: &[u8], names: &Row, file: &File, header: &Header) -> bool 
 }
 
 impl Rows for Table {
+    fn locale(&self) -> Option<&Locale> {
+        Some(&self.locale)
+    }
+
     fn warnings(&self) -> Vec<String> {
         self.fields.warnings()
     }
@@ -308,6 +317,9 @@ impl Rows for Table {
                 "has a value in field {}, which has no name in the header. Name that column, or pass --ignore-column ''",
                 at + 1
             )));
+        }
+        if !self.locale.is_settled() {
+            row.fields().enumerate().for_each(|(at, field)| self.locale.note(at, field));
         }
         if let Some(block) = &mut self.block {
             for (at, field) in row.fields().enumerate() {

@@ -9,6 +9,7 @@ mod fields;
 mod header;
 mod json;
 mod lines;
+mod locale;
 mod parquet;
 mod stream;
 mod text;
@@ -25,13 +26,14 @@ use super::definition::settings_of_a_copy;
 use super::target::Column;
 use super::{Error, Query, Result, Session, Target};
 use header::Header;
+use locale::ReadAhead;
 use std::path::PathBuf;
 use std::sync::Arc;
 use stream::{Content, Meter};
 use upload::Rows;
 use values::Field;
 
-/// A file, and what the author says about it. Where an option is None, a file that depends on it is refused.
+/// A file, and what the author says about it. Where an option is None, a file that depends on it is refused, unless its values leave no doubt.
 #[derive(Debug, Clone)]
 pub(crate) struct File {
     /// `-` is standard input.
@@ -40,6 +42,8 @@ pub(crate) struct File {
     pub escapes: Option<bool>,
     pub decimal_comma: Option<bool>,
     pub day_first: Option<bool>,
+    /// The separator of the date that has shown the order. Dates with another separator may have another order.
+    pub date_separator: Option<char>,
     /// For a column, or else for all others: the decimal places of its unit of Unix time, such as 3 for milliseconds.
     pub unix_times: Vec<(Option<String>, u32)>,
     pub skip_lines: u64,
@@ -104,7 +108,7 @@ impl Opened {
 
     /// Reads the header, and matches its columns to the target's.
     pub(crate) async fn check(self, session: &Session, target: &Target) -> Result<Query> {
-        let Self { file, meter, content } = self;
+        let Self { mut file, meter, content } = self;
         let mut header = Header::new(target, &file.ignored);
         let (layout, mut header) = match content {
             Content::Parquet(_) if file.skip_lines > 0 => {
@@ -137,6 +141,11 @@ impl Opened {
         };
         header.check_complete(&layout.fields)?;
         let units = unix_time::units(&file, &layout.fields, &header)?;
+        let read_ahead = in_thread(move || {
+            let rows = ReadAhead::new(layout.rows, &mut file, &mut header.warnings)?;
+            Ok((Layout { rows: Box::new(rows), ..layout }, file, header))
+        });
+        let (layout, file, mut header) = read_ahead.await?;
         let select = values::select(&layout, &file, &units, &mut header.warnings);
         // A time without a zone is one of the target's zone, whatever the user's profile says.
         let zone = settings_of_a_copy(session, target).await?;

@@ -24,6 +24,7 @@ const TIDY: &str = "_tidy";
 pub(super) struct Spelling {
     pub decimal_comma: Option<bool>,
     pub day_first: Option<bool>,
+    pub date_separator: Option<char>,
     pub unix_time: Option<Unit>,
     pub may_group_digits: bool,
     /// `--null` applies.
@@ -181,6 +182,11 @@ impl Spelling {
                 advice.extend(unix_time::ADVICE);
                 if self.day_first.is_none() {
                     advice.push((YEAR_LAST, "For 31/12/2026 or 12/31/2026, pass --date-order"));
+                } else if self.date_separator.is_some() {
+                    advice.push((
+                        YEAR_LAST,
+                        "Give it the order and the separator of the other dates, or pass --date-order",
+                    ));
                 }
             }
             _ => {}
@@ -194,7 +200,8 @@ impl Spelling {
             replace(&with_month_number(text), "^([0-9]{4})[/.]([0-9]{2})[/.]([0-9]{2})", r"\1-\2-\3");
         if let Some(day_first) = self.day_first {
             let order = if day_first { r"\3-0\2-0\1" } else { r"\3-0\1-0\2" };
-            text = replace(&text, YEAR_LAST, order);
+            let separators = self.date_separator.map_or("-/.".to_owned(), String::from);
+            text = replace(&text, &YEAR_LAST.replace("-/.", &separators), order);
             text = replace(&text, "^([0-9]{4})-0?([0-9]{2})-0?([0-9]{2})( |$)", r"\1-\2-\3\4");
         }
         replace(&text, " ([0-9]:)", r" 0\1")

@@ -1,5 +1,6 @@
 //! Streams the rows behind the INSERT, once. A load counts only if the file was read to its end and every row arrived.
 
+use super::locale::Locale;
 use super::stream::Meter;
 use super::{Column, Error, Layout, Result, Session, in_thread, refused};
 use crate::loader::Loaded;
@@ -38,6 +39,11 @@ const STRICT: &[(&str, &str)] = &[
 pub(super) trait Rows: Send {
     /// Reads the next piece, and appends what is ready for the server.
     fn next(&mut self, out: &mut Vec<u8>) -> Result<Step>;
+
+    /// What the rows so far say about their dates and numbers.
+    fn locale(&self) -> Option<&Locale> {
+        None
+    }
 
     /// About the rows so far.
     fn warnings(&self) -> Vec<String> {

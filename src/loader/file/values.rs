@@ -110,6 +110,7 @@ pub(super) fn select(
         let spelling = Spelling {
             decimal_comma: file.decimal_comma,
             day_first: file.day_first,
+            date_separator: file.date_separator,
             unix_time: units.get(&column.name).copied(),
             may_group_digits: layout.may_group_digits,
             is_delimited: matches!(field.kind, Kind::Csv | Kind::Tsv),

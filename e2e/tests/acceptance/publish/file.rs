@@ -167,16 +167,17 @@ pub async fn cut_streams(s: &mut Stage) -> Result<()> {
 
 pub async fn spreadsheets(s: &mut Stage) -> Result<()> {
     let bench = Bench::orders(s).await?;
-    // Each refusal names the option that gets past it.
-    let mut options = Vec::new();
-    for (words, option) in [
-        ("or pass --decimal-mark comma", ["--decimal-mark", "comma"]),
-        ("line 4: the value of `day` (Date) is not a date", ["--date-order", "dmy"]),
-    ] {
-        bench.refuses("a.csv", GERMAN, &options, words).await?;
-        options.extend(option);
+    // These values have two readings, so each refusal names the option that gets past it.
+    let ambiguous = "id;city;day;price;weight\n1;Bern;02.01.2026;1,500;\n";
+    bench.refuses("a.csv", ambiguous, &["--date-order", "dmy"], "or pass --decimal-mark comma").await?;
+    bench.refuses("a.csv", ambiguous, &["--decimal-mark", "comma"], "pass --date-order").await?;
+    for contradicting in [GERMAN.replace("28.2.2026", "2.28.2026"), GERMAN.replace("2,5;", "2.5;")] {
+        bench.refuses("a.csv", contradicting, &[], "line 7").await?;
     }
-    let said = bench.loads("a.csv", GERMAN, &options).await?;
+    let two_forms = "id;city;day;price;weight\n1;Bern;03/14/2026;1;\n2;Bern;01.02.2026;1;\n";
+    bench.refuses("a.csv", two_forms, &[], "the separator of the other dates").await?;
+    let said = bench.loads("a.csv", GERMAN, &[]).await?;
+    expect(&said, &["--date-order dmy", "--decimal-mark comma"].map(|it| said.contains(it)), &[true, true])?;
     expect(&format!("a warning in\n{said}"), &said.contains("2 empty row(s)"), &true)?;
     let unicode_text = CSV.replace(',', "\t").replace("\t ", ", ").replace('\n', "\r\n");
     bench.loads("a.txt", utf16(&unicode_text, u16::to_le_bytes), &[]).await?;

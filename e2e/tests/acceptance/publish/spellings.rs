@@ -127,7 +127,7 @@ async fn exponents(s: &mut Stage) -> Result<()> {
     let bench = Bench::new(s, columns, &values(numbers.iter().map(|(_, stored)| *stored))).await?;
     let csv = numbered("price;count;long", numbers.iter().map(|(written, _)| *written));
     bench.loads("a", &csv, &[]).await?;
-    bench.refuses("a", csv.replace('.', ","), &[], "--decimal-mark comma").await?;
+    bench.loads("a", csv.replace('.', ","), &[]).await?;
     bench.loads("a", csv.replace('.', ","), &["--decimal-mark", "comma"]).await?;
     let json = String::from_utf8(bench.export("a.json", "JSONEachRow", "*").await?).context("JSON")?;
     bench.loads("a", json.replace(":1234.5,", ":1.2345e3,"), &[]).await?;
