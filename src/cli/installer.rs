@@ -81,7 +81,7 @@ impl Installer {
             Self::Official => format!(
                 "For the official ClickHouse operator, add this to the ClickHouseCluster:\n\n{OFFICIAL_GRANT_OPTION}"
             ),
-            _ => "Run it as a user with access_management, or with grants WITH GRANT OPTION.".to_owned(),
+            _ => "Run it as a user with access_management, or with grants WITH GRANT OPTION. In the official image, set CLICKHOUSE_DEFAULT_ACCESS_MANAGEMENT=1.".to_owned(),
         }
     }
 }

@@ -183,7 +183,9 @@ async fn bare_server(s: &mut Stage) -> Result<()> {
     let printed = new.is_refused(ALL, "config.d/publication.xml").await?.stdout;
     let printed = String::from_utf8_lossy(&printed);
     let (head, rest) = printed.split_once("<keeper_server>").context("the embedded Keeper")?;
-    let (_, rest) = rest.split_once("</keeper_server>").context("its end")?;
+    let (keeper, rest) = rest.split_once("</keeper_server>").context("its end")?;
+    let has_advice = [keeper.contains("<enable_ipv6>false<"), rest.contains("<query_log remove=")];
+    expect(&printed, &has_advice, &[true, true])?;
     let address = new.keeper.address();
     let (_, port) = address.rsplit_once(':').context("ZooKeeper's port")?;
     let file = head.to_owned() + &rest.replace("<port>9181<", &format!("<port>{port}<"));

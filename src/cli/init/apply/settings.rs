@@ -22,6 +22,7 @@ const DISTRIBUTED_DDL: &str = "\
 
 const QUERY_LOG: &str = "\
 <query_log>
+    <!-- If another file in config.d has <query_log remove=\"1\"/>, delete that line. It would remove this section too. -->
     <database>system</database>
     <table>query_log</table>
 </query_log>";
@@ -31,6 +32,7 @@ const EMBEDDED_KEEPER: &str = "\
 <keeper_server>
     <tcp_port>9181</tcp_port>
     <server_id>1</server_id>
+    <enable_ipv6>false</enable_ipv6>
     <raft_configuration>
         <server><id>1</id><hostname>localhost</hostname><port>9234</port></server>
     </raft_configuration>
@@ -122,10 +124,10 @@ async fn missing(args: &Args, survey: &Survey, server: &Server) -> Result<Vec<&'
     Ok(sections)
 }
 
-/// No system table shows the prefix. KeeperMap refuses this database in any case, but it looks for the prefix first. Both errors
-/// have the same code. After any other error the setup continues, and the operator reports a missing prefix.
+/// No system table shows the prefix. KeeperMap refuses this Keeper in any case, but it looks for the prefix first. Both errors
+/// may have the same code. After any other error the setup continues, and the operator reports a missing prefix.
 async fn lacks_keeper_map(server: &Server) -> Result<bool, Error> {
-    let create = "CREATE TABLE information_schema.publication_probe (key String) ENGINE = KeeperMap('/publication_probe') PRIMARY KEY key";
+    let create = "CREATE TABLE information_schema.publication_probe (key String) ENGINE = KeeperMap('no_such_keeper:/publication_probe') PRIMARY KEY key";
     match server.run(create).await {
         Err(error) if error.code.is_some() => Ok(error.message.contains("keeper_map_path_prefix")),
         other => other.map(|_| false),
