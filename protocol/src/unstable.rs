@@ -20,6 +20,7 @@ pub use crate::sql::data_type;
 pub use crate::sql::engine::{Engine, LOOSE_DIMENSIONS};
 pub use crate::sql::lexer::{bracketed, from_first_bracket, has_name, outer_parts, split_arguments};
 pub use crate::sql::shape::Shape;
+pub use crate::sql::values;
 pub use crate::strategy::planned::{Planned, Situation, statements};
 pub use crate::types::cause::FindingCause;
 pub use crate::types::server_error;
@@ -46,13 +47,15 @@ pub mod rebuild {
     pub use crate::rebuild::mapping::{Inserted, Mapping, Source};
     pub use crate::rebuild::method::{Method, Pass, Unit};
     pub use crate::rebuild::rebalance::Sharding;
+    pub use crate::rebuild::redesign::clue::Clue;
     pub use crate::rebuild::redesign::difference::{alter_instead, difference};
     pub use crate::rebuild::redesign::{Field, Redesign, Refusal};
+    pub use crate::rebuild::refresh::Refresh;
     pub use crate::rebuild::side::{Column, Expiry, Family, Side, Structure};
     pub use crate::rebuild::sources::MOVING;
     pub use crate::rebuild::storage::{Storage, Volume};
     pub use crate::rebuild::workload::{Occupant, Scheduler, Traffic, WORKLOAD_RIGHTS, Workload};
-    pub use crate::rebuild::writers::{Profile, Writer};
+    pub use crate::rebuild::writers::{Profile, Seen, Writer};
     pub use crate::record::rebuild::{
         Compared, Ending, REBUILD_PREFIX, Rebuild, Stage, Variant, rebuild_key,
     };

@@ -68,7 +68,7 @@ pub(super) fn for_object(object: &ExtendedCluster, operator: &str) -> Vec<Statem
         ),
         noted(root(""), "Leave this out if system.workloads has a root, and name that root below."),
     ];
-    let join = "Put each writer into this workload: ALTER USER … MODIFY SETTING workload = '…'";
+    let join = "Put each writer into this workload: ALTER USER … MODIFY SETTING workload = '…'. For a user that is defined in XML, add <workload>…</workload> to a profile that only the writers have. Then restart the client.";
     all.extend(names.iter().map(|name| noted(leaf(name, "", ROOT), join)));
     all
 }
@@ -97,7 +97,8 @@ pub(super) fn missing(servers: &[Scheduler], name: &str, on_cluster: &str) -> Re
         return Ok(statements);
     }
     let roots = Vec::from_iter(servers.iter().map(|server| {
-        server.workloads.iter().find(|it| it.parent.is_empty()).map_or(ROOT, |it| it.name.as_str())
+        let roots = server.workloads.iter().filter(|it| it.parent.is_empty());
+        roots.min_by_key(|it| it.name != ROOT).map_or(ROOT, |it| it.name.as_str())
     }));
     let parent = roots.first().copied().unwrap_or(ROOT);
     let leaf = leaf(name, on_cluster, parent);
@@ -115,4 +116,23 @@ pub(super) fn missing(servers: &[Scheduler], name: &str, on_cluster: &str) -> Re
     }
     statements.push(leaf);
     Ok(statements)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use publication_protocol::unstable::rebuild::Workload;
+
+    #[test]
+    fn of_several_roots_the_own_one_is_taken() {
+        let workloads =
+            ["adhoc", ROOT].map(|name| Workload { name: name.into(), ..Workload::default() }).into();
+        let server = Scheduler {
+            version: "26.11.1".into(),
+            workloads,
+            has_query_resource: true,
+            ..Scheduler::default()
+        };
+        assert_eq!(missing(&[server], "writers", ""), Ok(vec![leaf("writers", "", ROOT)]));
+    }
 }

@@ -28,6 +28,7 @@ mod upkeep;
 mod verdict;
 
 #[doc(hidden)]
+pub(crate) use rebuild::last_paused;
 pub use rebuild::standalone::StandaloneRebuild;
 
 use crate::api::{ExtendedCluster, ExtendedPublication, ExtendedSet, ExtendedVerdict, PublicationApproval};

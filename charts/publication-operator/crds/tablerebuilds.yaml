@@ -376,6 +376,10 @@ spec:
                     description: The rows that were equal in both tables, as FINAL shows them. A backfill counts the rows of its sources, once for each view.
                     format: int64
                     type: integer
+                  rowsExpiring:
+                    description: Of the rows that were left out, those that a TTL of the old or the new table has expired, or expires within about two hours. The new table may lack them at any time.
+                    format: int64
+                    type: integer
                   rowsLeftOut:
                     description: The rows that expire soon, or that reached a large partition of a merging engine after its comparison. In a backfill, also all rows of a source that merges rows and has no exact sum.
                     format: int64

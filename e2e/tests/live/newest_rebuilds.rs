@@ -264,3 +264,51 @@ async fn maps_that_are_stored_in_buckets_are_copied() {
     assert_same(&bed, &sorted("shop.events"), &sorted(&format!("({rows})"))).await;
     bed.assert_refused_only(&[]);
 }
+
+/// From 26.5, CAST keeps the time zone of its argument. The last five hours of January in New York are in February by the server's clock.
+// proves: Y-1, Y-13
+#[tokio::test(flavor = "multi_thread")]
+async fn a_column_without_a_time_zone_does_not_get_that_of_its_source() {
+    let bed = Bed::start("zones", &["--backfill"]).await;
+    let hourly = "SELECT toStartOfHour(at) AS hour, count() AS hits FROM shop.events GROUP BY hour";
+    let hours = "SELECT toUnixTimestamp('2026-01-31 00:00:00', 'UTC') + number * 3600 FROM numbers(48)";
+    bed.run_all(&[
+        "CREATE TABLE shop.events (at DateTime('America/New_York')) ENGINE = MergeTree PARTITION BY toYYYYMM(at) ORDER BY at",
+        "CREATE TABLE shop.hourly (hour DateTime, hits UInt64) ENGINE = MergeTree PARTITION BY toYYYYMM(hour) ORDER BY hour",
+        &format!("CREATE MATERIALIZED VIEW shop.feed TO shop.hourly AS {hourly}"),
+        &format!("INSERT INTO shop.events {hours}"),
+        "CREATE TABLE shop.events__pub_new (at DateTime) ENGINE = MergeTree PARTITION BY toYYYYMM(at) ORDER BY at",
+    ])
+    .await;
+    bed.rebuilds("hourly", &["--backfill", "--keep-partitions", "202601", "--accept", "LostHistory"]).await;
+    assert_same(&bed, "SELECT toUnixTimestamp(hour) FROM shop.hourly", hours).await;
+
+    bed.sql("DROP VIEW shop.feed").await;
+    let status = bed.apply_rebuild("events", &json!({"accept": ["ChangedColumns"]})).await;
+    assert_eq!(status["outcome"], "Succeeded", "{status}");
+    assert_same(&bed, "SELECT toUnixTimestamp(at) FROM shop.events", hours).await;
+}
+
+/// 26.11 creates an unsorted table without ORDER BY, and keeps the brackets of `(tuple())`.
+// proves: Y-16
+#[tokio::test(flavor = "multi_thread")]
+async fn a_missing_key_is_refused_and_an_empty_one_is_none() {
+    let bed = Bed::start("keys", &[]).await;
+    bed.run_all(&[
+        "CREATE TABLE shop.users (id UInt64, site UInt8) ENGINE = ReplacingMergeTree PARTITION BY (tuple()) ORDER BY id",
+        "INSERT INTO shop.users SELECT number, 1 FROM numbers(10)",
+    ])
+    .await;
+    let (code, said) = bed.rebuild("users", &["--partition-by", "tuple()", "--if-changed"]).await;
+    assert!(code == Some(0) && said.contains("has this definition already"), "{said}");
+
+    let file = bed.home().join("users.sql");
+    std::fs::write(&file, "CREATE TABLE users (id UInt64, site UInt8) ENGINE = MergeTree").unwrap();
+    let (code, said) = bed.rebuild("users", &["--definition", file.to_str().unwrap()]).await;
+    assert!(code == Some(1) && said.contains("no ORDER BY"), "{said}");
+
+    bed.rebuilds("users", &["--partition-by", "id % 2"]).await;
+    bed.rebuilds("users", &["--partition-by", "tuple()"]).await;
+    assert!(!bed.sql("SHOW CREATE TABLE shop.users").await.contains("(tuple())"));
+    assert_same(&bed, "SELECT * FROM shop.users", "SELECT number, 1 FROM numbers(10)").await;
+}

@@ -21,6 +21,8 @@ pub struct Parts {
     pub mutating: bool,
     /// This number rises with each mutation or patch that no rebuild has sent.
     pub foreign_mutation: u64,
+    /// The same without patches. It also rises with a mutation that finds no part to change.
+    pub last_mutation: u64,
     /// A lightweight UPDATE may have changed rows, but none of their files.
     pub has_patches: bool,
     /// The sum of the checksums of each partition's patches.
@@ -46,6 +48,8 @@ pub struct Part {
     pub is_merged: bool,
     /// When an insert, a merge or a mutation wrote it.
     pub written_seconds: u64,
+    /// When the TTL of its first row ends, or 0. The server has computed that when it wrote the part, with the TTL of that time.
+    pub first_expiry_seconds: u64,
 }
 
 /// While a part keeps these numbers, each of its rows keeps its offset.

@@ -161,6 +161,8 @@ pub struct Mutation {
     /// It applies below these blocks. A table that is not replicated has one for all partitions, under an empty id.
     /// Newer servers leave out the partitions whose rows cannot match.
     pub blocks: Ends,
+    /// What it has raised `Parts::last_mutation` to.
+    pub number: u64,
 }
 
 impl Mutation {

@@ -148,13 +148,26 @@ pub(crate) fn changed(group: &Group, old: &Parts, before: Option<&Parts>, now_se
     group.copied.iter().filter(has_changed).map(|(id, _)| id.clone()).collect()
 }
 
-/// The mutations that these partitions have got since their rows were copied.
+/// Whether the mutation with this number may have missed copied rows, because the target's TTL had deleted them. No part shows that.
+pub(crate) fn may_miss_expired_rows(group: &Group, method: &Method, number: u64) -> bool {
+    let is_of_target = |id: &str| method.of_partition(id).feed.is_none();
+    number > group.followed_mutation
+        && !method.criteria.target_expiry.is_empty()
+        && group.copied.iter().any(|(id, done)| done.end > 0 && is_of_target(id))
+}
+
+/// The mutations that these partitions have got since their rows were copied, and those that may have missed expired rows.
 pub(crate) fn mutations_since<'a>(
     group: &Group,
+    method: &Method,
     partitions: &Partitions,
     all: &'a [Mutation],
 ) -> Vec<&'a Mutation> {
-    all.iter().filter(|it| partitions.iter().any(|id| is_new_in(group, it, id))).collect()
+    let is_new = |it: &&Mutation| {
+        may_miss_expired_rows(group, method, it.number)
+            || partitions.iter().any(|id| is_new_in(group, it, id))
+    };
+    all.iter().filter(is_new).collect()
 }
 
 fn is_new_in(group: &Group, mutation: &Mutation, id: &str) -> bool {
@@ -184,7 +197,7 @@ impl Replay {
             return None;
         }
         let old = &target.parts;
-        let new = mutations_since(group, changed, finished);
+        let new = mutations_since(group, method, changed, finished);
         let kept =
             settings(&target.engine_full).get("finished_mutations_to_keep").and_then(|it| it.parse().ok());
         if new.is_empty() || new.len() >= kept.unwrap_or(MUTATIONS_KEPT) || target.may_have_patches() {
@@ -203,7 +216,7 @@ impl Replay {
         if !deletes_alike(method, &Both { old: on_old.clone(), new: on_new }) {
             return None;
         }
-        let each = new.iter().map(|it| in_its_partitions(group, method, it));
+        let each = new.iter().map(|it| in_its_partitions(group, method, old, it));
         let condition = Both { old: on_old, new: each.collect::<Option<Vec<_>>>()?.join(" OR ") };
         let is_explained = |id: &&String| {
             let end = group.watermark(id).end;
@@ -218,13 +231,15 @@ impl Replay {
     }
 }
 
-/// The condition of a DELETE over the candidate's columns. In a partition where the DELETE has no block, rows that match are newer.
-fn in_its_partitions(group: &Group, method: &Method, delete: &Mutation) -> Option<String> {
+/// The condition of a DELETE over the candidate's columns. In a partition where the DELETE has no block, rows that match are newer,
+/// unless that partition had expired by then.
+fn in_its_partitions(group: &Group, method: &Method, old: &Parts, delete: &Mutation) -> Option<String> {
     let condition = method.mapping.on_new(&format!("({})", delete.deletes()?))?;
     if group.copied.iter().all(|(id, done)| done.end == 0 || delete.block(id).is_some()) {
         return Some(condition);
     }
-    let ids = Vec::from_iter(delete.blocks.keys().map(|id| literal(id))).join(", ");
+    let expired = group.copied.keys().filter(|id| old.of(id).is_empty());
+    let ids = Vec::from_iter(delete.blocks.keys().chain(expired).map(|id| literal(id))).join(", ");
     Some(format!("({condition} AND {} IN ({ids}))", method.old_partition.as_ref()?))
 }
 

@@ -1,11 +1,14 @@
 //! Y-15: what is compared between the two tables. They are at different points of their merges, so that is only what no merge changes.
 
 use super::aggregates::{adds_up, is_state, named_by, over_rows, plain};
+use super::expression::bare;
 use super::mapping::Mapping;
+use super::redesign::ttl::expires_sooner;
 use super::side::{Column, Expiry, Family, Side};
 use crate::observation::rebuild::Both;
 use crate::sql::data_type::{Kind, Type};
 use crate::sql::quoting::identifier;
+use crate::sql::values::{canonical, has_floats};
 
 /// Their results do not depend on the order of merges, apart from the rounding of floats.
 const UNORDERED: [&str; 7] = ["min", "max", "uniq", "uniqexact", "groupbitand", "groupbitor", "groupbitxor"];
@@ -19,6 +22,14 @@ pub const LAST_HOUR: u64 = 10_000;
 pub struct Criteria {
     /// The TTLs that both tables can evaluate, over the columns of each.
     pub expiry: Both<Vec<Expiry>>,
+    /// The target's TTLs among them, over the candidate's columns. They can leave the candidate with rows that the target has lost.
+    pub target_expiry: Vec<Expiry>,
+    /// The candidate may keep such rows for good.
+    pub(crate) outlives_target: bool,
+    /// The TTLs of each table of a rebuild, all over the target's columns.
+    pub own_expiry: Both<Vec<Expiry>>,
+    /// It is 0 if release 0.1.4 has computed the same sums. That release hashed -0 unlike 0, and took a deadline of 0 for a past one.
+    pub(crate) revision: u32,
     /// The candidate merges the rows that agree in these values.
     pub identity: Both<Vec<String>>,
     /// The target's partition key, as far as the candidate has its columns.
@@ -89,9 +100,16 @@ impl Criteria {
                     && left_out.iter().any(|it| is_copied(it) && new.combines(it))
             }
         };
-        let identity = unsorted_identity(new);
+        let identity = hashed_identity(new);
+        let (expiry, target_expiry) = shared_expiry(mapping);
+        let own_expiry = Both { old: old.expiry.clone(), new: expiry.old[..new.expiry.len()].to_vec() };
+        let has_floats = new.columns.iter().any(|it| has_floats(&it.data_type));
         Self {
-            expiry: shared_expiry(mapping),
+            revision: u32::from(has_floats || !expiry.new.is_empty()),
+            expiry,
+            outlives_target: expires_sooner(new, old),
+            target_expiry,
+            own_expiry,
             identity: Both { old: identity.iter().map(|it| mapping.on_old(it)).collect(), new: identity },
             old_partition_key: Both {
                 old: old.partition_key.clone(),
@@ -112,7 +130,7 @@ impl Criteria {
         let left_out = if needs_the_log { new.stored_columns() } else { content.left_out(new, |_| true) };
         Self {
             expiry: Both { old: source.expiry.clone(), new: new.expiry.clone() },
-            identity: Both { old: source, new }.map(unsorted_identity),
+            identity: Both { old: source, new }.map(hashed_identity),
             columns_left_out: left_out.iter().map(|it| it.name.clone()).collect(),
             needs_the_log,
             content,
@@ -178,8 +196,19 @@ fn unsorted_identity(table: &Side) -> Vec<String> {
     table.identity().iter().map(|it| it.trim_end_matches(" DESC").to_owned()).collect()
 }
 
-/// If the candidate lacks a column of the target's TTL, a row that this TTL deletes counts as a difference.
-fn shared_expiry(mapping: &Mapping) -> Both<Vec<Expiry>> {
+/// Merges take -0 for 0, and a sparse part stores it so.
+fn hashed_identity(table: &Side) -> Vec<String> {
+    let hashed = |element: String| match bare(&element).and_then(|name| table.column(&name)) {
+        Some(column) if has_floats(&column.data_type) => canonical(&element, &column.data_type),
+        _ => element,
+    };
+    unsorted_identity(table).into_iter().map(hashed).collect()
+}
+
+/// Gives the TTLs of both tables, and those of the target alone over the candidate's columns. If the candidate lacks a column of the
+/// target's TTL, a row that this TTL deletes counts as a difference.
+fn shared_expiry(mapping: &Mapping) -> (Both<Vec<Expiry>>, Vec<Expiry>) {
+    let mut of_target = Vec::new();
     let mut both = Both { old: Vec::new(), new: mapping.new.expiry.clone() };
     for Expiry { at, condition } in &mapping.new.expiry {
         both.old.push(Expiry { at: mapping.on_old(at), condition: mapping.on_old(condition) });
@@ -187,10 +216,11 @@ fn shared_expiry(mapping: &Mapping) -> Both<Vec<Expiry>> {
     for rule in &mapping.old.expiry {
         if let Some((at, condition)) = mapping.on_new(&rule.at).zip(mapping.on_new(&rule.condition)) {
             both.old.push(rule.clone());
-            both.new.push(Expiry { at, condition });
+            of_target.push(Expiry { at, condition });
         }
     }
-    both
+    both.new.extend(of_target.clone());
+    (both, of_target)
 }
 
 /// Sums are kept by the hour in which their rows expire, counted from the start of the rebuild and rounded down to one of these.

@@ -28,6 +28,10 @@ pub(super) fn reads<'a>(expression: &str, columns: &'a [Column]) -> Vec<&'a Colu
     columns.iter().filter(|column| has(&column.name) || column.name.split('.').all(has)).collect()
 }
 
+pub(super) fn is_clock(function: &str) -> bool {
+    ["now", "now64", "today", "utctimestamp", "current_timestamp"].contains(&function.to_lowercase().as_str())
+}
+
 /// The name, if the expression is nothing but a column.
 pub(super) fn bare(expression: &str) -> Option<String> {
     match tokenize(expression)?.as_slice() {

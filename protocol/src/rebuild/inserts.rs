@@ -6,7 +6,7 @@ use super::side::{Column, Side};
 use super::writers::Writer;
 use crate::admission::activity::after_destination;
 use crate::observation::rebuild::Table;
-use crate::sql::data_type::type_holds;
+use crate::sql::data_type::{Type, type_holds};
 use crate::sql::parse::{Token, parenthesised, split_list, tokenize};
 
 /// Besides those `WithNames`. Any other format counts as one that gives its values by position.
@@ -21,6 +21,10 @@ pub(super) struct Insert {
     /// In lower case. Empty for VALUES and SELECT.
     format: String,
     refuses_unknown_fields: bool,
+    /// The client encodes each value in the type of its column, and fails on one of another kind.
+    is_native: bool,
+    /// Unless its caller names the columns, clickhouse-connect takes all from the table, and fills them by position.
+    may_list_by_itself: bool,
 }
 
 impl Insert {
@@ -34,8 +38,11 @@ impl Insert {
             [keyword, Token::Word(format), ..] if keyword.is_word("FORMAT") => format.to_lowercase(),
             _ => String::new(),
         };
+        let is_query = source.is_some_and(|at| rest[at].is_word("SELECT"));
         Self {
             listed: list.and_then(|list| split_list(list).into_iter().map(column_name).collect()),
+            is_native: format == "native" || (writer.is_native_driver && !is_query),
+            may_list_by_itself: format == "native" && writer.client.contains("clickhouse-connect"),
             format,
             refuses_unknown_fields: writer.refuses_unknown_fields,
         }
@@ -44,17 +51,46 @@ impl Insert {
     /// What the server would refuse, or silently store elsewhere.
     pub(super) fn misfit(&self, mapping: &Mapping) -> Option<String> {
         let Mapping { old, new, .. } = mapping;
-        let sent = match &self.listed {
-            Some(names) => names.iter().filter_map(|name| old.column(name)).collect(),
-            None => by_position(old),
-        };
-        let names = |columns: &[&Column]| Vec::from_iter(columns.iter().map(|it| it.name.clone()));
+        let sent = self.sent(old);
         if self.listed.is_none() && !self.has_names() && names(&sent) != names(&by_position(new)) {
             return Some(
                 "gives values by position, and the order or number of the columns changes".to_owned(),
             );
         }
-        sent.into_iter().find_map(|column| self.misfit_of(column, mapping)).or_else(|| unfilled(mapping))
+        let misfit = sent.iter().find_map(|column| self.misfit_of(column, mapping));
+        let mut in_new_order = listed_by_clients(new);
+        in_new_order.retain(|name| old.column(name).is_some_and(|it| sent.contains(&it)));
+        let is_reordered = self.lists_like_a_client(old) && in_new_order != names(&sent);
+        let reordered =
+            "lists all columns as clickhouse-connect does for rows by position, and their order changes";
+        misfit.or(is_reordered.then(|| reordered.to_owned())).or_else(|| unfilled(mapping))
+    }
+
+    /// What may make its inserts fail in the client. No log shows whether they will.
+    pub(super) fn doubt(&self, mapping: &Mapping) -> Option<String> {
+        let Mapping { old, new, .. } = mapping;
+        let added = listed_by_clients(new).into_iter().find(|name| !listed_by_clients(old).contains(name));
+        if let Some(name) = added.filter(|_| self.lists_like_a_client(old)) {
+            return Some(format!(
+                "fails after the switch unless it passes column_names, because the column {name} is new"
+            ));
+        }
+        let kind = |it: &Column| Type::parse(&it.data_type).kind();
+        let changed =
+            |it: &Column| new.column(&it.name).filter(|new| self.is_native && kind(new) != kind(it));
+        let Column { name, data_type, .. } = self.sent(old).into_iter().find_map(changed)?;
+        Some(format!("may fail after the switch unless it gives {name} as {data_type}"))
+    }
+
+    fn sent<'a>(&self, table: &'a Side) -> Vec<&'a Column> {
+        match &self.listed {
+            Some(names) => names.iter().filter_map(|name| table.column(name)).collect(),
+            None => by_position(table),
+        }
+    }
+
+    fn lists_like_a_client(&self, table: &Side) -> bool {
+        self.may_list_by_itself && self.listed == Some(listed_by_clients(table))
     }
 
     fn misfit_of(&self, column: &Column, mapping: &Mapping) -> Option<String> {
@@ -132,6 +168,15 @@ fn column_name(tokens: &[Token]) -> Option<String> {
 
 fn by_position(side: &Side) -> Vec<&Column> {
     side.columns.iter().filter(|it| it.is_ordinary()).collect()
+}
+
+/// The columns that clickhouse-connect lists if its caller names none.
+fn listed_by_clients(side: &Side) -> Vec<String> {
+    side.columns.iter().filter(|it| it.is_ordinary() || it.is_ephemeral()).map(|it| it.name.clone()).collect()
+}
+
+fn names(columns: &[&Column]) -> Vec<String> {
+    columns.iter().map(|it| it.name.clone()).collect()
 }
 
 /// The copy gives its values to another column.

@@ -4,6 +4,7 @@ use super::expression::{bare, bind, objection, reads};
 use super::side::{Column, Side};
 use crate::sql::data_type::type_holds;
 use crate::sql::quoting::{identifier, literal};
+use crate::sql::values;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
@@ -156,7 +157,7 @@ impl Mapping {
 }
 
 fn cast(value: &str, to: &Column) -> String {
-    format!("CAST({value}, {})", literal(&to.data_type))
+    values::cast(value, &to.data_type)
 }
 
 pub(crate) fn invalid_expression(column: &str, why: &str) -> Finding {

@@ -1,12 +1,13 @@
 //! Y-2, Y-5: how the rows of one table are copied into another, or why that cannot be exact.
 
+use super::backfill::query::functions;
 use super::backfill::source::Merged;
 use super::backfill::{Feed, Recomputation};
 use super::criteria::Criteria;
-use super::expression::reads;
+use super::expression::{is_clock, reads};
 use super::identity::{Identities, Scan};
 use super::inserts::unfilled;
-use super::mapping::Mapping;
+use super::mapping::{Inserted, Mapping};
 use super::rebalance::Sharding;
 use super::side::{Column, Expiry, Family, Side, Structure};
 use super::sources::{MOVING, prefix_of};
@@ -129,7 +130,12 @@ impl Method {
             scans: [split_scans.unwrap_or_default(), identities.join_scans()].concat(),
             old_partition: old_partition(&mapping).filter(|_| !identities.may_join_partitions()),
             criteria: Criteria::of(&mapping, terms.deduplicates, identities.may_join()),
-            warnings: identities.warnings().into_iter().chain(unfilled).collect(),
+            warnings: identities
+                .warnings()
+                .into_iter()
+                .chain(unfilled)
+                .chain(in_todays_partition(&mapping))
+                .collect(),
             mapping,
             unit,
             ..Self::default()
@@ -242,6 +248,18 @@ impl Method {
         in_keys.map(|it| (it.name.as_str(), self.mapping.on_old(&identifier(&it.name)))).collect()
     }
 
+    /// The stored columns of the table that it reads, unless it copies no row of that.
+    pub(crate) fn copied_columns(&self) -> Vec<&Column> {
+        match (&self.feed, self.variant.backfill()) {
+            (Some(feed), _) => feed.inputs.iter().collect(),
+            (None, Some(backfill)) if backfill.history.kept.is_empty() => Vec::new(),
+            (None, _) => {
+                let values = Vec::from_iter(self.mapping.inserted.iter().map(Inserted::value)).join(", ");
+                reads(&values, &self.mapping.old.columns).into_iter().filter(|it| it.is_stored()).collect()
+            }
+        }
+    }
+
     /// Whether a key may have a NULL, which IN would not find.
     pub fn has_nullable_key(&self) -> bool {
         let sides = [&self.mapping.old, &self.mapping.new];
@@ -279,6 +297,17 @@ pub(super) fn check_engines(mapping: &Mapping) -> Result<(), Finding> {
         return Err(Rule::Y11.blocks(ErrorCode::CandidateInvalid, message));
     }
     Ok(())
+}
+
+/// Warns of a partition key that reads a new column whose default is the present time.
+fn in_todays_partition(mapping: &Mapping) -> Option<String> {
+    let is_stamped =
+        |it: &&Column| functions(&mapping.on_old(&identifier(&it.name))).iter().any(|it| is_clock(it));
+    let in_key = reads(&mapping.new.partition_key.join(", "), &mapping.new.columns);
+    let Column { name, .. } = in_key.into_iter().find(is_stamped)?;
+    Some(format!(
+        "the new column {name} gets the time of the copy, so PARTITION BY puts all history into today's partition; give its value in spec.columns (--set {name}=…)"
+    ))
 }
 
 /// Otherwise a row can replace a copied one, and be removed before the copy has read it.

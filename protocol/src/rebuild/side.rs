@@ -15,6 +15,16 @@ use crate::types::rule::Rule;
 const STABLE_STATES: [&str; 11] =
     ["count", "sum", "avg", "min", "max", "any", "anyLast", "argMin", "argMax", "uniq", "uniqExact"];
 
+/// Functions that name the period of a time. Each period lies within one of every later kind.
+const PERIODS: [&[&str]; 6] = [
+    &["toStartOfMinute"],
+    &["toStartOfHour"],
+    &["toDate", "toYYYYMMDD", "toStartOfDay"],
+    &["toYYYYMM", "toStartOfMonth"],
+    &["toStartOfQuarter"],
+    &["toYear", "toStartOfYear"],
+];
+
 /// What the catalog says of a table beyond its CREATE.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Structure {
@@ -114,8 +124,7 @@ impl Side {
                 "the server hides its definition; grant SHOW COLUMNS on it to the operator's user",
             ));
         }
-        let changes =
-            "changes values over time, so no two tables can be compared; remove that TTL for the rebuild";
+        let changes = "changes values over time, so no two tables can be compared; remove that TTL with ALTER TABLE until the rebuild has ended";
         let has = |tokens: &[Token], word: &str| tokens.contains(&Token::Word(word.into()));
         if has(&table_elements(&table.create_query).unwrap_or_default(), "TTL") {
             return Err(refused(&format!("a column's TTL {changes}")));
@@ -181,7 +190,8 @@ impl Side {
     /// Whether rows that agree in `key` agree in the expression too.
     pub(super) fn follows_from(&self, expression: &str, key: &[String]) -> bool {
         let is_in_key = |column: &&Column| key.iter().any(|it| bare(it).as_ref() == Some(&column.name));
-        key.iter().any(|it| it == expression) || reads(expression, &self.columns).iter().all(is_in_key)
+        key.iter().any(|it| it == expression || is_coarser_period(expression, it))
+            || reads(expression, &self.columns).iter().all(is_in_key)
     }
 
     /// Of a ReplacingMergeTree.
@@ -246,10 +256,27 @@ impl Side {
     }
 }
 
+/// Whether both call one of the [`PERIODS`] with the same argument, and the period of the second lies within that of the first.
+fn is_coarser_period(coarse: &str, fine: &str) -> bool {
+    let period = |expression: &str| {
+        let (function, argument) = expression.split_once(" (")?;
+        let length = PERIODS.iter().position(|names| names.contains(&function))?;
+        Some((length, bare(argument.strip_suffix(')')?)?))
+    };
+    period(coarse).zip(period(fine)).is_some_and(|(coarse, fine)| coarse.0 >= fine.0 && coarse.1 == fine.1)
+}
+
+/// From 26.x, the server keeps brackets that the author has written around `tuple()`.
 fn key_elements(key: &str) -> Vec<String> {
-    let key = tokenize(key).unwrap_or_default();
-    let tuple = key.strip_prefix(&[Token::Word("tuple".into())]).unwrap_or(&key);
-    list(parenthesised(tuple).filter(|inner| inner.len() + 2 == tuple.len()).unwrap_or(&key))
+    let tokens = tokenize(key).unwrap_or_default();
+    let mut key = tokens.as_slice();
+    loop {
+        let tuple = key.strip_prefix(&[Token::Word("tuple".into())]).unwrap_or(key);
+        match parenthesised(tuple).filter(|inner| inner.len() + 2 == tuple.len()) {
+            Some(inner) => key = inner,
+            None => return list(key),
+        }
+    }
 }
 
 fn list(tokens: &[Token]) -> Vec<String> {

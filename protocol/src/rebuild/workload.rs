@@ -62,6 +62,11 @@ impl Workload {
         Some(Rate { per_second: value(PER_SECOND)?, burst: value(BURST)? })
     }
 
+    /// How many queries it runs at once.
+    pub(crate) fn slots(&self) -> Option<u64> {
+        self.create_query[self.value_at(SLOTS)?].parse().ok()
+    }
+
     pub fn is_closed(&self) -> bool {
         self.rate().is_some_and(|it| it.per_second.parse::<f64>() == CLOSED.parse())
     }

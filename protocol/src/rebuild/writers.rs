@@ -12,12 +12,15 @@ use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
+use crate::types::text::printable;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Engines that store nothing for good, and whose inserts the operator can wait for.
 const PASSING: [&str; 7] =
     ["MaterializedView", "Null", "Distributed", "Buffer", "Alias", "Proxy", "StorageProxy"];
 const FEEDERS_MAX: usize = 64;
+/// A client chooses its own name.
+const CLIENT_BYTES_MAX: usize = 48;
 /// The first server line whose Kafka consumers are tested under a pause.
 const KAFKA_TESTED_FROM: (u32, u32) = (25, 8);
 
@@ -40,6 +43,50 @@ pub struct Writer {
     pub has_time_limit: bool,
     /// With `timeout_overflow_mode = 'break'`, it then reports success without its rows.
     pub breaks_off: bool,
+    /// It has a `workload_admission_timeout_ms`.
+    pub has_admission_limit: bool,
+    /// The lower of its `max_concurrent_queries_for_user` and `max_concurrent_queries_for_all_users`, or 0.
+    pub queries_max: u64,
+    /// The name that the client gives itself.
+    pub client: String,
+    /// It is a driver of the native protocol, which encodes values in the types that the server names.
+    pub is_native_driver: bool,
+    #[serde(skip)]
+    pub seen: Seen,
+}
+
+/// When the first and the last of some inserts were logged.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, serde::Deserialize)]
+#[non_exhaustive]
+pub struct Seen {
+    pub(crate) first_ms: u64,
+    pub(crate) last_ms: u64,
+}
+
+/// The workload in which writers wait.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Waiting<'a> {
+    pub(crate) workload: &'a str,
+    /// When it opens, so many waiting queries start at once.
+    pub(crate) slots: u64,
+}
+
+impl Writer {
+    fn client_name(&self) -> String {
+        printable(&self.client, CLIENT_BYTES_MAX)
+    }
+
+    fn effect(&self, risk: Option<Risk>, text: String) -> Effect {
+        Effect { risk, text, client: self.client_name(), last_ms: self.seen.last_ms, could_wait: false }
+    }
+
+    /// Whether the same client has sent the same statement in this workload, and only after the last of these inserts.
+    fn has_joined(&self, workload: &str, all: &[Self]) -> bool {
+        let is_held_twin =
+            |it: &&Self| it.workload == workload && it.client == self.client && it.query == self.query;
+        let joined_ms = all.iter().filter(is_held_twin).map(|it| it.seen.first_ms).min();
+        self.workload != workload && joined_ms > Some(self.seen.last_ms)
+    }
 }
 
 /// What applies to the inserts that a server makes by itself.
@@ -50,12 +97,31 @@ pub struct Profile {
 }
 
 /// What a writer will notice of the rebuild.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Effect {
     risk: Option<Risk>,
-    pub(crate) text: String,
+    text: String,
+    /// It is empty for a table.
+    client: String,
+    /// The time of the client's last insert, or 0.
+    last_ms: u64,
     /// The risk would be gone if the writer waited in a workload.
     could_wait: bool,
+}
+
+/// Gives a line for each effect and client. Those with a risk come first.
+pub(crate) fn lines(effects: BTreeSet<Effect>) -> Vec<String> {
+    let mut effects = Vec::from_iter(effects.into_iter().rev());
+    effects.dedup_by(|earlier, last| earlier.text == last.text && earlier.client == last.client);
+    let line = |Effect { text, client, last_ms, .. }: Effect| {
+        if last_ms == 0 {
+            return text;
+        }
+        let (seconds, comma) = (last_ms / 1_000 % 86_400, if client.is_empty() { "" } else { ", " });
+        let time = format!("{:02}:{:02}:{:02}", seconds / 3_600, seconds / 60 % 60, seconds % 60);
+        format!("{text} [{client}{comma}last insert {time} UTC]")
+    };
+    effects.into_iter().map(line).collect()
 }
 
 /// The first of these whose risk is not accepted. `offer` is the remedy for a writer that could wait.
@@ -64,7 +130,7 @@ pub(crate) fn unaccepted(
     accepted: &BTreeSet<Risk>,
     offer: Option<&'static str>,
 ) -> Option<Finding> {
-    effects.iter().find_map(|Effect { risk, text, could_wait }| {
+    effects.iter().find_map(|Effect { risk, text, could_wait, .. }| {
         let risk = risk.filter(|risk| !accepted.contains(risk))?;
         let message = format!("writers: {text}; change that, or add {risk} to spec.accept");
         Some(Rule::Y9.blocks(ErrorCode::DependentsPresent, message).remedied(offer.filter(|_| *could_wait)))
@@ -167,16 +233,16 @@ impl<'a> Inflow<'a> {
     }
 
     /// `writers` is none if a server logs no queries. `mapping` is none if the candidate is refused anyway.
-    /// The clients in `workload` wait.
     pub(crate) fn on_clients(
         &self,
         writers: Option<&[Writer]>,
         mapping: Option<&Mapping>,
-        workload: Option<&str>,
+        waiting: Option<Waiting<'_>>,
     ) -> BTreeSet<Effect> {
+        let workload = waiting.map(|it| it.workload);
         let Some(writers) = writers else {
             let text = "unknown, because a server has no system.query_log, or it is off, or a row policy filters it: an insert that does not wait could be lost";
-            return [Effect { risk: Some(Risk::LostInserts), text: text.to_owned(), could_wait: false }]
+            return [Effect { risk: Some(Risk::LostInserts), text: text.to_owned(), ..Effect::default() }]
                 .into();
         };
         let mut effects = BTreeSet::new();
@@ -191,15 +257,13 @@ impl<'a> Inflow<'a> {
                 let text = format!(
                     "{user}, into any table: with timeout_overflow_mode = 'break', an insert that waits for longer than its max_execution_time is lost"
                 );
-                effects.insert(Effect { risk: Some(Risk::LostInserts), text, could_wait: false });
+                effects.insert(writer.effect(Some(Risk::LostInserts), text));
             }
             let Some(into) = self.inlets.entered_by(&writer.query) else { continue };
-            let effect = |risk, text: &str| Effect {
-                risk,
-                text: format!("{user} into {}.{}: {text}", into.database, into.table),
-                could_wait: false,
+            let effect = |risk, text: &str| {
+                writer.effect(risk, format!("{user} into {}.{}: {text}", into.database, into.table))
             };
-            let waiting = self.of_waiting(writer, into);
+            let waiting = self.of_waiting(writer, into, waiting.map_or(0, |it| it.slots));
             let (risk, text) = if is_held { waiting } else { self.of_the_pause(writer, into) };
             let text = match workload.filter(|_| !is_held) {
                 Some(name) if writer.workload.is_empty() => {
@@ -209,8 +273,10 @@ impl<'a> Inflow<'a> {
                 None => text.to_owned(),
             };
             let is_new = described.insert((into, risk, text.clone()));
+            // A risk counts for the whole hour, but a client that has joined the workload no longer gets an error.
+            let is_over = risk.is_none() && workload.is_some_and(|name| writer.has_joined(name, writers));
             // The server only passes on rows of the other writers.
-            if (risk.is_some() && is_new) || !writer.query.user.is_empty() {
+            if (risk.is_some() && is_new) || !(writer.query.user.is_empty() || is_over) {
                 effects.insert(Effect {
                     could_wait: waiting.0.is_none() && !writer.breaks_off,
                     ..effect(risk, &text)
@@ -222,6 +288,19 @@ impl<'a> Inflow<'a> {
             effects.extend(misfit.map(|text| effect(Some(Risk::ChangedColumns), &text)));
         }
         effects
+    }
+
+    /// Warns of the clients that the new columns harm or not, depending on their own code.
+    pub(crate) fn doubts(&self, writers: &[Writer], mapping: &Mapping) -> BTreeSet<String> {
+        let is_direct = |it: &&Writer| {
+            !it.query.user.is_empty()
+                && self.inlets.entered_by(&it.query).is_some_and(|into| self.inlets.is_end(into))
+        };
+        let warning = |it: &Writer| {
+            let client = if it.client.is_empty() { "the client".to_owned() } else { it.client_name() };
+            Some(format!("{client} of user {} {}", it.query.user, Insert::logged(it).doubt(mapping)?))
+        };
+        writers.iter().filter(is_direct).filter_map(warning).collect()
     }
 
     /// A Distributed or Buffer table that nothing writes to is left out.
@@ -269,11 +348,15 @@ impl<'a> Inflow<'a> {
     }
 
     /// Y-17: a Buffer table flushes outside the workload, so the rows behind it still meet the pause.
-    fn of_waiting(&self, writer: &Writer, into: &TableName) -> (Option<Risk>, &'static str) {
+    fn of_waiting(&self, writer: &Writer, into: &TableName, slots: u64) -> (Option<Risk>, &'static str) {
         let mut buffers = self.reached_from(into).into_iter().filter(|it| self.is(it, "Buffer"));
         let behind =
             buffers.find_map(|it| Some(self.of_the_pause(writer, it)).filter(|(risk, _)| risk.is_some()));
-        let text = if writer.has_time_limit {
+        let text = if (1..=slots).contains(&writer.queries_max) {
+            "waits during the switch, but gets error 202 if more inserts have waited than its limit on concurrent queries allows"
+        } else if writer.has_admission_limit {
+            "waits during the switch, and fails if that takes longer than its workload_admission_timeout_ms"
+        } else if writer.has_time_limit {
             "waits during the switch, and fails if that takes longer than its max_execution_time"
         } else {
             "waits during the switch, and gets no error"
@@ -306,7 +389,24 @@ impl<'a> Inflow<'a> {
 
 fn on_table(table: &Table, risk: Option<Risk>, text: &str) -> Effect {
     let text = format!("{}.{} ({}): {text}", table.name.database, table.name.table, table.engine);
-    Effect { risk, text, could_wait: false }
+    Effect { risk, text, ..Effect::default() }
+}
+
+/// `leaves_time` says that a pause fits between two of the view's refreshes.
+pub(crate) fn on_refreshable(view: &TableName, leaves_time: bool) -> Effect {
+    let (risk, text) = if leaves_time {
+        (None, "the pause begins only if no refresh is running or due")
+    } else {
+        (
+            Some(Risk::LostInserts),
+            "it refreshes too often for a pause, whose refreshes are lost unless SYSTEM STOP VIEW holds it",
+        )
+    };
+    Effect {
+        risk,
+        text: format!("{}.{} (refreshable view): {text}", view.database, view.table),
+        ..Effect::default()
+    }
 }
 
 /// A view of the candidate's name would get every copied row.
@@ -317,4 +417,56 @@ pub(crate) fn fires_view(candidate: &TableName, activity: &ActivityAnswer) -> Op
         "candidate: materialized view {database}.{table} reads it, and would get every copied row; drop the view"
     );
     Some(Rule::Y1.blocks(ErrorCode::DependentsPresent, message))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn writer(workload: &str, first_ms: u64, last_ms: u64) -> Writer {
+        let query = RunningQuery {
+            user: "app".into(),
+            head: "INSERT INTO d.t VALUES".into(),
+            ..RunningQuery::default()
+        };
+        Writer {
+            query,
+            workload: workload.into(),
+            client: "tool/1".into(),
+            seen: Seen { first_ms, last_ms },
+            ..Writer::default()
+        }
+    }
+
+    fn preview(writers: &[Writer], slots: u64) -> Vec<String> {
+        let (target, snapshot) =
+            (TableName { database: "d".into(), table: "t".into() }, TableSnapshot::default());
+        let inflow = Inflow::new(Inlets::of(target, []), &snapshot, false);
+        lines(inflow.on_clients(Some(writers), None, Some(Waiting { workload: "w", slots })))
+    }
+
+    // proves: Y-17
+    #[test]
+    fn only_a_writer_without_limits_is_promised_no_error() {
+        let held = writer("w", 1, 1);
+        for (writer, slots, words) in [
+            (Writer { queries_max: 4, ..held.clone() }, 4, "error 202"),
+            (Writer { queries_max: 4, ..held.clone() }, 3, "no error"),
+            (Writer { has_admission_limit: true, ..held.clone() }, 9, "workload_admission_timeout_ms"),
+            (held, 9, "no error"),
+        ] {
+            let lines = preview(&[writer], slots);
+            assert!(lines[0].contains(words), "{lines:?}");
+        }
+    }
+
+    // proves: Y-9
+    #[test]
+    fn a_client_that_has_joined_the_workload_is_listed_once() {
+        let held = writer("w", 5_000, 3_723_000);
+        let waits =
+            "app into d.t: waits during the switch, and gets no error [tool/1, last insert 01:02:03 UTC]";
+        assert_eq!(preview(&[writer("", 1_000, 4_000), held.clone()], 9), [waits]);
+        assert_eq!(preview(&[writer("", 1_000, 6_000), held], 9).len(), 2);
+    }
 }

@@ -11,3 +11,4 @@ pub(crate) mod parse;
 pub mod quoting;
 pub(crate) mod shape;
 pub(crate) mod sharding_key;
+pub mod values;

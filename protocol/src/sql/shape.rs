@@ -95,10 +95,18 @@ impl Shape {
         }
     }
 
+    pub(crate) fn remove_setting(&mut self, name: &str) {
+        let mut settings = self.key("SETTINGS");
+        settings.retain(|it| !it.starts_with(&format!("{name} = ")));
+        self.set("SETTINGS", settings.join(", "));
+    }
+
     /// The expressions of a key.
     pub(crate) fn key(&self, clause: &str) -> Vec<String> {
-        let text = self.get(clause);
-        let list = inside(text.strip_prefix("tuple").unwrap_or(text)).unwrap_or(text);
+        let mut list = self.get(clause);
+        while let Some(inner) = inside(list.strip_prefix("tuple").unwrap_or(list)) {
+            list = inner;
+        }
         Engine::parse(&format!("({list})")).arguments
     }
 

@@ -22,9 +22,10 @@ use publication_protocol::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::record::VersionedRow;
 use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::rebuild::{
-    Background, Both, Change, Column, Comparison, Description, Effort, Logged, Method, Mutation, Occupant,
-    Order, Part, Parts, Past, Question, Reading, RebuildPort, Scan, Scheduler, Server, SnapshotRequest,
-    Statement, Structure, Table, TableSnapshot, Tally, Traffic, View, Writer, Writes,
+    Background, Both, Change, Clue, Column, Comparison, Description, Effort, Logged, Method, Mutation,
+    Occupant, Order, Part, Parts, Past, Question, Reading, RebuildPort, Refresh, Scan, Scheduler, Seen,
+    Server, SnapshotRequest, Statement, Structure, Table, TableSnapshot, Tally, Traffic, View, Writer,
+    Writes,
 };
 use publication_protocol::unstable::server_error::{ALL_CONNECTION_TRIES_FAILED, QueryError};
 use std::collections::{BTreeMap, BTreeSet};
@@ -325,6 +326,23 @@ impl RebuildPort for Ports {
         panic!("no view joins {tables:?}")
     }
 
+    async fn unstored_columns(
+        &self,
+        _: &ServerUuid,
+        _: &TableName,
+        columns: &[&str],
+    ) -> Result<Vec<String>, Finding> {
+        panic!("{columns:?} have no default")
+    }
+
+    async fn refreshes(&self, views: &[TableName]) -> Result<Vec<Refresh>, Finding> {
+        panic!("{views:?} are not refreshable")
+    }
+
+    fn clue(&self) -> Option<Clue> {
+        None
+    }
+
     fn listing(&self, _: &Method, scan: &Scan) -> Option<String> {
         panic!("two plain tables need no {scan:?}")
     }
@@ -342,7 +360,7 @@ impl RebuildPort for Ports {
         found.ok_or_else(|| read_failure("h1", ReadFailure::Unavailable))
     }
 
-    async fn writers(&self, _: &[TableName], _: u64, _: Option<u64>) -> Result<Vec<(Writer, u64)>, Finding> {
+    async fn writers(&self, _: &[TableName], _: u64, _: Option<u64>) -> Result<Vec<(Writer, Seen)>, Finding> {
         Ok(Vec::new())
     }
 
@@ -376,7 +394,7 @@ impl RebuildPort for Ports {
         Ok(all)
     }
 
-    async fn refused_inserts(&self, _: u64) -> Result<Vec<(RunningQuery, u64)>, Finding> {
+    async fn refused_inserts(&self, _: u64, _: Option<&str>) -> Result<Vec<(RunningQuery, u64)>, Finding> {
         Ok(Vec::new())
     }
 

@@ -154,7 +154,11 @@ impl Replica {
             }
             Entry::Delete { condition, versions, ids } => {
                 let blocks = (0..PARTITIONS).map(|at| (at.to_string(), versions[at])).collect();
-                self.finished.push(Mutation { command: format!("DELETE WHERE {condition}"), blocks });
+                self.finished.push(Mutation {
+                    command: format!("DELETE WHERE {condition}"),
+                    blocks,
+                    number: 0,
+                });
                 for part in self.parts.iter_mut().filter(|it| it.blocks.1 < versions[it.partition]) {
                     part.mutation = versions[part.partition];
                     part.rows.retain(|row| !ids.contains(&row.0));

@@ -333,6 +333,9 @@ pub(crate) struct RebuildComparison {
     pub rows: i64,
     /// The rows that expire soon, or that reached a large partition of a merging engine after its comparison. In a backfill, also all rows of a source that merges rows and has no exact sum.
     pub rows_left_out: i64,
+    /// Of the rows that were left out, those that a TTL of the old or the new table has expired, or expires within about two hours. The new table may lack them at any time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rows_expiring: Option<i64>,
     /// The first 100 columns whose values were not compared, such as new defaults, or those that depend on the order of merges.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 100), inner(length(max = 256)))]

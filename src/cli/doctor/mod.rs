@@ -7,6 +7,7 @@ mod evidence;
 mod fix;
 mod gather;
 pub mod judge;
+mod marks;
 pub mod report;
 mod requests;
 pub mod screen;

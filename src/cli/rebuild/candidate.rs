@@ -42,6 +42,9 @@ pub(super) async fn create(
         candidate.create_as(&definition, args.undo).await?;
         let new = kube.unless_interrupted(subject.read(session, &name)).await?;
         if args.keeps_values() && target.is_already(session, &new, &args.drop_column).await? {
+            if args.undo {
+                still_converted(subject, &new)?.iter().for_each(|line| note(&format!("{line}.")));
+            }
             return Ok(None);
         }
         show_changes(subject, &compare(subject, &target, &new)?);
@@ -158,6 +161,29 @@ fn replaced_table<'a>(subject: &'a Subject<'_>) -> Result<&'a str, Stop> {
     })
 }
 
+/// An undo copies the present values, also those that the last rebuild has computed.
+fn still_converted(subject: &Subject<'_>, restored: &Target) -> Result<Option<String>, Stop> {
+    let replaced = replaced_table(subject)?;
+    let has_replaced_it = |it: &&TableRebuild| {
+        it.status.iter().any(|status| status.retained_table.as_deref() == Some(replaced))
+    };
+    let Some(last) = subject.rebuilds.iter().find(has_replaced_it) else {
+        return Ok(Some(
+            "The last TableRebuild is gone. If it had --set, those values stay converted".to_owned(),
+        ));
+    };
+    let mut columns = Vec::from_iter(last.spec.columns.keys().map(String::as_str));
+    columns.retain(|column| {
+        restored.has_column(column) && subject.args.set.iter().all(|(set, _)| set != column)
+    });
+    Ok((!columns.is_empty()).then(|| {
+        format!(
+            "These columns keep the values that --set gave them, unless you convert them back with --set: {}",
+            columns.join(", ")
+        )
+    }))
+}
+
 /// How the candidate differs, unless it cannot be what was meant.
 fn compare(subject: &Subject<'_>, old: &Target, new: &Target) -> Result<Vec<String>, Stop> {
     let (args, mut difference) = (subject.args, old.difference(new)?);
@@ -186,6 +212,9 @@ fn compare(subject: &Subject<'_>, old: &Target, new: &Target) -> Result<Vec<Stri
             "These columns come back with defaults only, not their old values: {}",
             back.join(", ")
         ));
+    }
+    if args.undo {
+        difference.extend(still_converted(subject, new)?);
     }
     if args.keeps_values() {
         difference.extend(old.alter_instead(new)?);

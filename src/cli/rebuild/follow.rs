@@ -17,6 +17,7 @@ use kube::ResourceExt;
 use publication_protocol::code::ErrorCode;
 use publication_protocol::rule::Rule;
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 use std::io::IsTerminal;
 use std::time::{Duration, Instant};
 
@@ -28,8 +29,9 @@ const PATIENCE: Duration = Duration::from_secs(60);
 /// An operator writes the status every second of a pause.
 const SILENCE: Duration = Duration::from_secs(5);
 
-const ACCEPT: &str = "\nThe option for spec.accept is --accept.";
-const ACCEPT_OR_KEEP: &str = "\nThe option for spec.accept is --accept.\nThe option for spec.backfill.keepPartitions is --keep-partitions.";
+/// The fields that the operator's remedies name, each with its option.
+const OPTIONS: [(&str, &str); 2] =
+    [("spec.accept", "--accept"), ("spec.backfill.keepPartitions", "--keep-partitions")];
 
 pub(super) async fn follow(subject: &Subject<'_>, mut object: TableRebuild) -> Result<u8, Stop> {
     tokio::select! {
@@ -255,11 +257,11 @@ pub(super) fn problem(status: &TableRebuildStatus) -> String {
     let message = ready(status).map(|it| it.message.as_str()).unwrap_or_default();
     let Some(error) = &status.error else { return message.to_owned() };
     let remedy = error.remedy.as_ref().map(|remedy| format!("\n{remedy}")).unwrap_or_default();
-    let options = options_for(error, status.outcome);
     // The server's error may have the same name.
     let code = format!(" ({})", error.code);
     let whole = in_lines(status.error_details.as_deref().unwrap_or(message).trim_end_matches(&code));
     let (first, items) = whole.split_at(whole.find('\n').unwrap_or(whole.len()));
+    let options = options_for(error, &format!("{whole}{remedy}"));
     format!("{first}{code}{items}{remedy}{options}")
 }
 
@@ -274,22 +276,14 @@ pub(super) fn in_lines(message: &str) -> String {
     if lines.len() > 2 { lines.join("\n  ") } else { message.to_owned() }
 }
 
-/// The operator's remedies name fields of the spec. This names the options for the fields that can answer the error's rule.
-fn options_for(error: &ErrorStatus, outcome: Option<Outcome>) -> &'static str {
-    let is = |code: ErrorCode| error.code == code.as_str();
-    match error.rule.as_deref().and_then(|rule| rule.parse().ok()) {
-        Some(Rule::Y7) if is(ErrorCode::CandidateNotConverged) => {
-            "\nThe option for spec.maxPauseSeconds is --max-pause."
-        }
-        Some(Rule::Y9 | Rule::Y11) => ACCEPT,
-        // A backfill asks for its risks before it copies.
-        Some(Rule::Y12) if outcome == Some(Outcome::Failed) => "",
-        Some(Rule::Y12) if is(ErrorCode::TargetInvalid) || is(ErrorCode::CandidateInvalid) => ACCEPT_OR_KEEP,
-        Some(Rule::Y13) => ACCEPT_OR_KEEP,
-        Some(Rule::Y14) if is(ErrorCode::DependentsPresent) => ACCEPT,
-        Some(Rule::Y16) if is(ErrorCode::RowCountMismatch) => ACCEPT,
-        _ => "",
+/// Names the option for each field that the error's text names.
+fn options_for(error: &ErrorStatus, text: &str) -> String {
+    if error.rule.as_deref() == Some(Rule::Y7.id()) && error.code == ErrorCode::CandidateNotConverged.as_str()
+    {
+        return "\nThe option for spec.maxPauseSeconds is --max-pause.".to_owned();
     }
+    let named = OPTIONS.iter().filter(|(field, _)| text.contains(field));
+    String::from_iter(named.map(|(field, option)| format!("\nThe option for {field} is {option}.")))
 }
 
 fn step(object: &TableRebuild, status: &TableRebuildStatus) -> String {
@@ -336,10 +330,7 @@ fn switched(object: &TableRebuild, status: &TableRebuildStatus) -> String {
     } else if let Some(mixed) = status.mixed_reads_milliseconds.as_ref().map(shown) {
         ("each row on its shard", format!("\nReads across shards could be wrong for at most {mixed}."))
     } else {
-        (
-            "its new definition on every replica",
-            format!(" To go back and keep all rows: {} --undo", typed("rebuild", object)),
-        )
+        ("its new definition on every replica", way_back(object))
     };
     format!(
         "{} has {has}. Inserts were paused for {}.\n{}The old table is retained as {}.{more}",
@@ -350,13 +341,38 @@ fn switched(object: &TableRebuild, status: &TableRebuildStatus) -> String {
     )
 }
 
+/// `--undo` needs a ClickHouse login, which the author of a definition without a candidate may lack.
+fn way_back(object: &TableRebuild) -> String {
+    let spec = &object.spec;
+    let mut text = match spec.candidate {
+        Some(_) => format!(" To go back and keep all rows: {} --undo", typed("rebuild", object)),
+        None => " To go back and keep all rows, rebuild the table with its old definition.".to_owned(),
+    };
+    let changed = BTreeSet::from_iter(spec.columns.keys().chain(&spec.drop_columns).map(String::as_str));
+    if !changed.is_empty() {
+        let names = Vec::from_iter(changed).join(", ");
+        text += &format!(
+            "\nThat does not restore the values of these columns, which were computed or dropped: {names}."
+        );
+    }
+    if object.status.iter().filter_map(|it| it.comparison.as_ref()).any(|it| it.rows_expiring.is_some()) {
+        text += "\nThat does not restore the rows that the new table's TTL has deleted.";
+    }
+    text
+}
+
 fn compared(comparison: &RebuildComparison, is_backfill: bool) -> String {
-    let RebuildComparison { rows, rows_left_out, columns_left_out, query_log_missing } = comparison;
+    let RebuildComparison { rows, rows_left_out, rows_expiring, columns_left_out, query_log_missing } =
+        comparison;
     let of = if is_backfill { " of the sources" } else { "" };
     let mut text = format!("{rows} rows{of} were compared before the switch.\n");
-    if *rows_left_out > 0 {
+    let expiring = rows_expiring.unwrap_or(0);
+    if expiring > 0 {
+        text += &format!("Not compared: {expiring} rows{of} that a TTL has expired, or expires soon.\n");
+    }
+    if *rows_left_out > expiring {
         let or = if is_backfill { ", or whose source merges rows and has no exact sum" } else { "" };
-        text += &format!("Not compared: {rows_left_out} rows that expire soon or arrived last{or}.\n");
+        text += &format!("Not compared: {} rows that arrived last{or}.\n", rows_left_out - expiring);
     }
     if !columns_left_out.is_empty() {
         text += &format!("Not compared: the values of {}.\n", columns_left_out.join(", "));
@@ -372,12 +388,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_blocked_backfill_is_told_how_to_accept_a_risk() {
-        let told = |outcome| {
-            let status = json!({"outcome": outcome, "error": {"code": "TARGET_INVALID", "rule": "Y-12"}});
-            problem(&serde_json::from_value(status).unwrap())
+    fn an_option_is_named_only_for_a_field_that_the_error_names() {
+        let told = |message| {
+            let error = json!({"code": "TARGET_INVALID", "rule": "Y-12"});
+            let status = json!({"outcome": "Blocked", "error": error, "errorDetails": message});
+            let text = problem(&serde_json::from_value(status).unwrap());
+            ["--accept", "--keep-partitions"].map(|option| text.contains(option))
         };
-        assert!(told("Blocked").contains("--accept"));
-        assert!(!told("Failed").contains("--accept"));
+        assert_eq!(told("it has LIMIT"), [false, false]);
+        assert_eq!(told("add OtherBatches to spec.accept"), [true, false]);
+        assert_eq!(told("list them in spec.backfill.keepPartitions"), [false, true]);
     }
 }

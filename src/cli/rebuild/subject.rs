@@ -22,6 +22,8 @@ pub(super) struct Subject<'a> {
     pub table: Table,
     /// The table's running rebuild, or else its newest.
     pub latest: Option<TableRebuild>,
+    /// All rebuilds of the namespace.
+    pub rebuilds: Vec<TableRebuild>,
     pub publications: Vec<ExtendedPublication>,
 }
 
@@ -47,7 +49,7 @@ impl<'a> Subject<'a> {
         let latest = table.latest_rebuild(&rebuilds).cloned();
         // A terminal that closes at the question means no. Without a terminal, `nohup` keeps its effect.
         kube.catch_signals(std::io::stdin().is_terminal().then(SignalKind::hangup))?;
-        Ok(Self { args, kube, table, latest, publications })
+        Ok(Self { args, kube, table, latest, rebuilds, publications })
     }
 
     /// Reads the object again, and gives None if it is gone.

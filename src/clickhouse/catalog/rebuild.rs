@@ -48,6 +48,7 @@ async fn one(
         table.detached_partition = of_table(&detached);
         table.parts.mutating = mutations.is_some_and(|(.., all_done, _)| *all_done == 0);
         table.parts.foreign_mutation = mutations.map_or(0, |(.., foreign)| *foreign);
+        table.parts.last_mutation = table.parts.foreign_mutation;
         for (.., data_version, part) in parts.iter().filter(|(of, table, ..)| is_own(of, table)) {
             table.parts.add(part.clone(), *data_version);
         }

@@ -46,6 +46,14 @@ pub(super) async fn settings(
     }
 }
 
+/// The settings that allow experimental or suspicious parts of a definition, as far as this user may change them.
+pub(in crate::clickhouse) async fn permissions(
+    connection: &Connection,
+    endpoint: &Endpoint,
+) -> Result<Vec<String>, ReadFailure> {
+    names(connection, endpoint, &sql::changeable(&[""], true)).await
+}
+
 /// Under these settings, the server accepts the definition of this table again, and gives it the same meaning.
 pub(in crate::clickhouse) async fn settings_of_a_copy(
     connection: &Connection,

@@ -44,14 +44,16 @@ pub(super) struct ReadingRow {
     rows: u64,
     #[serde(rename = "__left_out")]
     left_out: u64,
+    #[serde(rename = "__expiring")]
+    expiring: u64,
     #[serde(rename = "__hash")]
     hash: u64,
 }
 
 impl From<ReadingRow> for Reading {
     fn from(row: ReadingRow) -> Self {
-        let ReadingRow { table, shard, part, stored, partition, hour, rows, left_out, hash } = row;
-        Self { table, shard, part, stored, partition, hour, rows, left_out, hash }
+        let ReadingRow { table, shard, part, stored, partition, hour, rows, left_out, expiring, hash } = row;
+        Self { table, shard, part, stored, partition, hour, rows, left_out, expiring, hash }
     }
 }
 

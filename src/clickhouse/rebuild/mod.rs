@@ -9,9 +9,9 @@ pub(crate) use super::sql::rebuild::late_rows;
 use super::authority::Authority;
 use super::catalog::MemberCatalog;
 use super::ddl::DistributedDdl;
-use super::ddl::partitions::{all_know, settings_of_a_copy};
+use super::ddl::partitions::{all_know, permissions, settings_of_a_copy};
 use super::rows::Read;
-use super::sql::rebuild::{self as sql, merged, rows, sums};
+use super::sql::rebuild::{self as sql, logged, merged, rows, sums};
 use super::sql::{Inner, Sql};
 use super::stack::Stack;
 use super::transport::connection::Connection;
@@ -32,9 +32,9 @@ use publication_protocol::ports::{Catalog, ControlTable, Ddl, Environment, ReadF
 use publication_protocol::record::VersionedRow;
 use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::rebuild::{
-    Background, Both, Change, Column, Comparison, Description, Effort, Ends, Logged, Method, Mutation,
-    NewTable, Order, Part, Past, QUERY_PREFIX, Question, Reading, RebuildPort, Scan, Scheduler, Statement,
-    Table, Tally, Traffic, View, Writer, Writes,
+    Background, Both, Change, Clue, Column, Comparison, Description, Effort, Ends, Logged, Method, Mutation,
+    NewTable, Order, Part, Past, QUERY_PREFIX, Question, Reading, RebuildPort, Refresh, Scan, Scheduler,
+    Seen, Statement, Table, Tally, Traffic, View, Writer, Writes,
 };
 use publication_protocol::unstable::server_error::*;
 use serde::de::DeserializeOwned;
@@ -50,6 +50,10 @@ const ALTER_WAIT: Duration = Duration::from_secs(10);
 const FIRST_SERVER_WAIT: Duration = Duration::from_secs(1);
 /// The server itself gives up after this time.
 const FLUSH_WAIT: Duration = Duration::from_secs(180);
+
+/// A server gives these errors before it changes anything, if the session does not allow a part of the table's definition.
+const DEFINITION_REFUSED: [u32; 4] =
+    [SUPPORT_IS_DISABLED, ILLEGAL_COLUMN, BAD_ARGUMENTS, SUSPICIOUS_TYPE_FOR_LOW_CARDINALITY];
 
 /// The servers of one pass.
 pub(crate) struct Servers<'a> {
@@ -150,14 +154,23 @@ impl Servers<'_> {
             let mut hides_rows = policies.iter().any(|(database, table)| {
                 *database == name.database && (table.is_empty() || *table == name.table)
             });
-            let (query, unmasked) = (sql::hidden_rows(name), [("apply_deleted_mask", "0")]);
+            if !hides_rows {
+                continue;
+            }
             // An insert or a merge between the two counts looks the same, but not several times in a row.
             for _ in 0..5 {
-                hides_rows = hides_rows
-                    && !self
-                        .read_rows::<TallyRow>(endpoint, &query, Effort::default(), &unmasked)
-                        .await?
-                        .is_empty();
+                let mut stack =
+                    Stack::read(&self.connection, endpoint, &[sql::counted_patch_rows(name)]).await?;
+                let (patch_rows,) = stack.rows()?.pop().unwrap_or_default();
+                let (query, unmasked) = (sql::hidden_rows(name, patch_rows), [("apply_deleted_mask", "0")]);
+                if self
+                    .read_rows::<TallyRow>(endpoint, &query, Effort::default(), &unmasked)
+                    .await?
+                    .is_empty()
+                {
+                    hides_rows = false;
+                    break;
+                }
             }
             found.extend(hides_rows.then(|| name.clone()));
         }
@@ -174,7 +187,7 @@ impl Servers<'_> {
             Ok((_, rows)) => return Ok(Some(rows)),
             Err(failure) => failure,
         };
-        let (_, logs) = self.rows::<(String,)>(endpoint, sql::has_query_log()).await?;
+        let (_, logs) = self.rows::<(String,)>(endpoint, logged::has_query_log()).await?;
         if logs.is_empty() { Ok(None) } else { Err(failure) }
     }
 
@@ -210,7 +223,22 @@ impl Servers<'_> {
         )
     }
 
-    async fn send_one(&self, order: &Order) -> LocalOutcome {
+    /// An ALTER checks the whole definition again. If the server refuses it, it is sent once more with the settings that allow
+    /// experimental indexes, types and codecs.
+    async fn send_allowed(&self, order: &Order) -> LocalOutcome {
+        let outcome = self.send_one(order, &[]).await;
+        let is_refused = matches!(outcome, LocalOutcome::Failed(code) if DEFINITION_REFUSED.contains(&code));
+        if is_refused
+            && matches!(order.statement, Statement::Set { .. })
+            && let Some(endpoint) = self.connection.endpoint_of(&order.server).await
+            && let Ok(allowing) = permissions(&self.connection, endpoint).await
+        {
+            return self.send_one(order, &allowing).await;
+        }
+        outcome
+    }
+
+    async fn send_one(&self, order: &Order, allowing: &[String]) -> LocalOutcome {
         let (user, timeouts) = (self.user.as_ref(), self.connection.timeouts());
         let creating;
         let mut all: Vec<(&str, String)> = settings::read(LONG, timeouts.ddl_wait);
@@ -218,6 +246,7 @@ impl Servers<'_> {
         let (connection, statement, limit) = match &order.statement {
             Statement::Set { table, mark, value } => {
                 all = [vec![("query_id", order.query_id.clone())], pinned::altering()].concat();
+                all.extend(allowing.iter().map(|name| (name.as_str(), "1".to_owned())));
                 (Some(self.connection.as_ref()), sql::set(table, *mark, value.as_deref()), ALTER_WAIT)
             }
             Statement::Rows { method, change: Change::Copy { chunk, effort }, until_seconds } => {
@@ -319,9 +348,9 @@ impl RebuildPort for Servers<'_> {
                 let sent = self.connection.one_shot(endpoint, &statement, Vec::new(), FLUSH_WAIT, None).await;
                 super::ddl::local::outcome(&sent.0)
             };
-            let outcome = match flush(sql::flush_query_log()).await {
+            let outcome = match flush(logged::flush_query_log()).await {
                 // 24.8 cannot flush a single log, and a server refuses one that it does not write.
-                LocalOutcome::Failed(SYNTAX_ERROR | BAD_ARGUMENTS) => flush(sql::flush_all_logs()).await,
+                LocalOutcome::Failed(SYNTAX_ERROR | BAD_ARGUMENTS) => flush(logged::flush_all_logs()).await,
                 outcome => outcome,
             };
             (endpoint.label().to_owned(), outcome)
@@ -330,12 +359,12 @@ impl RebuildPort for Servers<'_> {
     }
 
     async fn logs_queries(&self, since_ms: u64) -> Result<bool, Finding> {
-        let recent = self.logged::<(String,)>(|| sql::logs_queries(since_ms)).await?;
+        let recent = self.logged::<(String,)>(|| logged::logs_queries(since_ms)).await?;
         Ok(recent.iter().all(|rows| rows.as_ref().is_some_and(|it| !it.is_empty())))
     }
 
     async fn hidden_changes(&self, names: &Names, since_ms: u64) -> Result<Vec<Logged>, Finding> {
-        let each = self.logged(|| sql::hidden_changes(&names.target, since_ms)).await?;
+        let each = self.logged(|| logged::hidden_changes(&names.target, since_ms)).await?;
         let logged = |(database, head, verb, ids): (_, _, String, Vec<String>)| Logged {
             query: RunningQuery { database, head, ..RunningQuery::default() },
             verb: verb.trim().to_owned(),
@@ -355,7 +384,7 @@ impl RebuildPort for Servers<'_> {
     }
 
     async fn policies_changed(&self, tables: &[TableName], since_ms: u64) -> Result<bool, Finding> {
-        let each = self.logged::<(String,)>(|| sql::changes_of_policies(tables, since_ms)).await?;
+        let each = self.logged::<(String,)>(|| logged::changes_of_policies(tables, since_ms)).await?;
         Ok(each.iter().flatten().any(|rows| !rows.is_empty()))
     }
 
@@ -366,6 +395,27 @@ impl RebuildPort for Servers<'_> {
         names: &[&str],
     ) -> Result<Vec<Part>, Finding> {
         Ok(self.rows(self.endpoint(server).await?, sql::parts(table, names)).await?.1)
+    }
+
+    async fn unstored_columns(
+        &self,
+        server: &ServerUuid,
+        table: &TableName,
+        columns: &[&str],
+    ) -> Result<Vec<String>, Finding> {
+        let (_, rows) =
+            self.rows(self.endpoint(server).await?, sql::unstored_columns(table, columns)).await?;
+        Ok(rows.into_iter().map(|(column,)| column).collect())
+    }
+
+    async fn refreshes(&self, views: &[TableName]) -> Result<Vec<Refresh>, Finding> {
+        let reads =
+            self.connection.endpoints().iter().map(|endpoint| self.rows(endpoint, sql::refreshes(views)));
+        Ok(try_join_all(Vec::from_iter(reads)).await?.into_iter().flat_map(|(_, rows)| rows).collect())
+    }
+
+    fn clue(&self) -> Option<Clue> {
+        self.user.as_ref()?.clue()
     }
 
     fn listing(&self, method: &Method, scan: &Scan) -> Option<String> {
@@ -409,8 +459,8 @@ impl RebuildPort for Servers<'_> {
         tables: &[TableName],
         from_seconds: u64,
         until_seconds: Option<u64>,
-    ) -> Result<Vec<(Writer, u64)>, Finding> {
-        let read = |endpoint| self.rows(endpoint, sql::writers(tables, from_seconds, until_seconds));
+    ) -> Result<Vec<(Writer, Seen)>, Finding> {
+        let read = |endpoint| self.rows(endpoint, logged::writers(tables, from_seconds, until_seconds));
         let each = try_join_all(Vec::from_iter(self.connection.endpoints().iter().map(read))).await?;
         Ok(each.into_iter().flat_map(|(_, rows)| rows).collect())
     }
@@ -431,8 +481,12 @@ impl RebuildPort for Servers<'_> {
         Ok(each.flat_map(|(server, rows)| rows.into_iter().map(move |(id,)| (server.clone(), id))).collect())
     }
 
-    async fn refused_inserts(&self, since_ms: u64) -> Result<Vec<(RunningQuery, u64)>, Finding> {
-        let each = self.logged(|| sql::refused_inserts(since_ms)).await?;
+    async fn refused_inserts(
+        &self,
+        since_ms: u64,
+        workload: Option<&str>,
+    ) -> Result<Vec<(RunningQuery, u64)>, Finding> {
+        let each = self.logged(|| logged::refused_inserts(since_ms, workload)).await?;
         Ok(each.into_iter().flatten().flatten().collect())
     }
 
@@ -475,6 +529,8 @@ impl RebuildPort for Servers<'_> {
             Question::Trial(_) | Question::Call(_) => pinned::DETERMINISTIC.to_vec(),
             // With one thread, aggregates get their rows in the same order each time.
             Question::InZone { zone, .. } => vec![("session_timezone", zone.as_str()), ("max_threads", "1")],
+            // Parts get their deadlines in the server's time zone.
+            Question::Expired { .. } => vec![("session_timezone", "")],
             _ => Vec::new(),
         };
         let reads_deleted_rows = method.skips_deleted_rows || method.has_uncompared_source();
@@ -510,7 +566,7 @@ impl RebuildPort for Servers<'_> {
     }
 
     async fn send(&self, orders: &[Order]) -> Vec<LocalOutcome> {
-        join_all(orders.iter().map(|order| self.send_one(order))).await
+        join_all(orders.iter().map(|order| self.send_allowed(order))).await
     }
 
     async fn sleep(&self, ms: u64) {

@@ -13,6 +13,7 @@ use publication_protocol::identity::ServerUuid;
 use publication_protocol::inventory::{ClusterRow, accept_internal_replication_off};
 use publication_protocol::ports::ReadFailure;
 use publication_protocol::refusal::ErrorResponse;
+use publication_protocol::unstable::rebuild::Clue;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Mutex, PoisonError};
@@ -229,6 +230,10 @@ impl Connection {
         gate: Option<Gate>,
     ) -> (OneShot, Option<ErrorResponse>) {
         self.transport.one_shot(endpoint, sql, settings, deadline, gate).await
+    }
+
+    pub(in crate::clickhouse) fn clue(&self) -> Option<Clue> {
+        self.transport.clue.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Who answers at an endpoint.

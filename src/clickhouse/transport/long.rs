@@ -57,6 +57,7 @@ impl Transport {
             return Err(ReadFailure::NoAnswer(without_exception(traffic.opening)));
         }
         let rows = rows.map_err(|_| ReadFailure::NoAnswer(Silence::TimedOut))?;
-        rows.map_err(|error| failure(&error, T::OF, traffic.opening))
+        rows.inspect_err(|error| self.keep_clue(error))
+            .map_err(|error| failure(&error, T::OF, traffic.opening))
     }
 }

@@ -34,8 +34,10 @@ use idle::{Idle, Line};
 use pace::Pace;
 use publication_protocol::ports::{ReadFailure, Silence};
 use publication_protocol::refusal::ErrorResponse;
+use publication_protocol::unstable::rebuild::Clue;
 use silence::{silence, without_exception};
 use std::fmt;
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tracing::instrument::WithSubscriber;
 use tracing::subscriber::NoSubscriber;
@@ -148,9 +150,16 @@ pub(super) struct Transport {
     pace: Pace,
     /// None: every read has a connection of its own.
     idle: Option<Idle>,
+    /// What the last error of a statement or of a long read has pointed to.
+    clue: Mutex<Option<Clue>>,
 }
 
 impl Transport {
+    fn keep_clue(&self, error: &ClientError) {
+        let clue = if let ClientError::BadResponse(text) = error { Clue::in_message(text) } else { None };
+        *self.clue.lock().unwrap_or_else(PoisonError::into_inner) = clue;
+    }
+
     pub(super) fn new(tls: rustls::ClientConfig, headers: Headers, timeouts: Timeouts) -> Self {
         let mut http = HttpConnector::new();
         http.enforce_http(false);
@@ -160,7 +169,7 @@ impl Transport {
             .https_or_http()
             .enable_http1()
             .wrap_connector(http);
-        Self { connector, headers, timeouts, pace: Pace::default(), idle: None }
+        Self { connector, headers, timeouts, pace: Pace::default(), idle: None, clue: Mutex::default() }
     }
 
     pub(super) fn reuse_connections(&mut self) {
@@ -250,6 +259,9 @@ impl Transport {
             });
         let result = tokio::time::timeout(deadline, quietly(whole_body(&client, sql))).await;
         let traffic = wire.seal();
+        if let Ok(Err(error)) = &result {
+            self.keep_clue(error);
+        }
         let response = match (&result, traffic.opening) {
             // After status 200 the statement had started.
             (Ok(Err(ClientError::BadResponse(text))), Opening::Http(400..)) => error_response(text),

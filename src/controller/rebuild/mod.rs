@@ -7,6 +7,7 @@ mod report;
 pub(super) mod standalone;
 pub(super) mod status;
 
+pub(crate) use orphan::last_paused;
 pub(super) use reconcile::wake_if_awaited;
 
 use super::per_object::PerObject;

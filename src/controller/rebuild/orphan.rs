@@ -37,11 +37,15 @@ pub(super) async fn adopt(shared: &Shared, cluster: ObjectRef<ExtendedCluster>) 
     }
 }
 
+/// The record of the rebuild that has paused this cluster's tables last.
+pub(crate) async fn last_paused(control: &Authority) -> Result<Option<Rebuild>, Finding> {
+    let Some(turn) = stored(control, &turn_key()).await? else { return Ok(None) };
+    stored(control, &turn.payload).await?.map(|row| Rebuild::decode(&row)).transpose()
+}
+
 async fn lift(shared: &Shared, cluster: &ExtendedCluster, memory: &mut Memory) -> Result<bool, Finding> {
     let connection = Arc::new(connect(&shared.client, cluster).await?);
-    let control = Authority::new(Arc::clone(&connection));
-    let Some(turn) = stored(&control, &turn_key()).await? else { return Ok(true) };
-    let record = stored(&control, &turn.payload).await?.map(|row| Rebuild::decode(&row)).transpose()?;
+    let record = last_paused(&Authority::new(Arc::clone(&connection))).await?;
     let Some(record) = record.filter(|record| record.stage.may_pause()) else { return Ok(true) };
     let wish = match is_gone(shared, &record.owner).await {
         Some(false) => return Ok(true),

@@ -1,7 +1,7 @@
 //! Writes a rebuild's status, also while a pass runs.
 
 use super::{Context, status};
-use crate::api::{TableRebuild, TableRebuildStatus};
+use crate::api::{RebuildComparison, TableRebuild, TableRebuildStatus};
 use crate::clickhouse::rebuild::Servers;
 use crate::controller::log;
 use crate::environment::kube_now;
@@ -70,9 +70,12 @@ impl<'a> Reporter<'a> {
                 );
             }
             match write_status(&shared.client, self.object, &new, None).await {
-                // The operator also starts with the CRD of release 0.1.3, and the status must not go on showing a pause then.
+                // The operator also starts with the CRD of an earlier release, and the status must not go on showing a pause then.
                 Err(kube::Error::Api(refusal)) if refusal.message.contains(".status.comparison") => {
-                    let older = TableRebuildStatus { comparison: None, ..new.clone() };
+                    let comparison =
+                        new.comparison.clone().filter(|_| refusal.message.contains(".rowsExpiring"));
+                    let comparison = comparison.map(|it| RebuildComparison { rows_expiring: None, ..it });
+                    let older = TableRebuildStatus { comparison, ..new.clone() };
                     write_status(&shared.client, self.object, &older, None).await?
                 }
                 written => written?,

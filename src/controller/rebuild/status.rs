@@ -113,6 +113,7 @@ pub(in crate::controller) fn project(
             Some(RebuildComparison {
                 rows: number(compared.rows)?,
                 rows_left_out: number(compared.rows_left_out)?,
+                rows_expiring: number(compared.rows_expiring).filter(|rows| *rows > 0),
                 columns_left_out: compared
                     .columns_left_out
                     .iter()

@@ -1,17 +1,20 @@
-//! Y-2: a server refuses the ALTER that marks a table.
+//! Y-2: a server refuses the ALTER that marks a table, or a mark outlives its rebuild.
 
 use super::bed::USER;
 use super::trial::{Table, Trial, error_names, has_outcome, stops_with};
 use crate::case::{Case, case};
+use crate::commands::cli::{run, text};
 use crate::shapes::ONE_SERVER;
-use crate::stage::Stage;
+use crate::stage::{Stage, expect};
 use publication_e2e::Result;
 use publication_e2e::cluster::PUBLISHER;
+use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM};
 use publication_e2e::proxy::{Fault, Rule, StatementKind};
 use serde_json::{Value, json};
 
 pub const CASES: &[Case] = &[
     case("rebuild_with_a_ttl_that_reads_a_dictionary", ONE_SERVER, |s| Box::pin(dictionary_in_ttl(s))),
+    case("rebuild_mark_of_a_restored_table", ONE_SERVER, |s| Box::pin(restored_mark(s))),
     case("rebuild_blocks_on_a_refused_setting", ONE_SERVER, |s| Box::pin(refused_setting(s))),
 ];
 
@@ -64,4 +67,20 @@ async fn refused_setting(s: &mut Stage) -> Result<()> {
     refusal.remove();
     has_outcome(&trial.ending().await?, &["Succeeded"])?;
     trial.has_rows(READ, LOADED).await
+}
+
+/// RESTORE creates a table from the definition in its backup, as this does.
+// proves: Y-6
+async fn restored_mark(s: &mut Stage) -> Result<()> {
+    s.allow_rebuilds(|_| {}).await?;
+    let trial = Trial::new(s, "restored");
+    trial.create_beside("", Table { keys: "ORDER BY id SETTINGS max_parts_in_total = '0'", ..TABLE }).await?;
+    let remedy = format!("ALTER TABLE `{}`.`{}` RESET SETTING max_parts_in_total", s.database, trial.target);
+    for is_marked in [true, false] {
+        let args = ["doctor", "--cluster", CLUSTER_OBJECT, "-n", PLATFORM];
+        let said = text(&run(s.env.control_plane.kubeconfig(), &args, "").await?);
+        expect(&said, &Vec::from_iter(said.split_whitespace()).join(" ").contains(&remedy), &is_marked)?;
+        trial.sql(&remedy).await?;
+    }
+    trial.sql(&format!("INSERT INTO {{table}} {LOADED}")).await.map(drop)
 }

@@ -2,6 +2,7 @@
 
 mod backfill;
 mod bed;
+mod clients;
 mod command;
 mod compared;
 mod defined;
@@ -34,6 +35,7 @@ use serde_json::{Value, json};
 
 pub const AREA: &[&[Case]] = &[
     CASES,
+    clients::CASES,
     command::CASES,
     compared::CASES,
     defined::CASES,

@@ -11,6 +11,7 @@ use super::stop::{Step, Stop};
 use crate::observation::rebuild::{Both, Server, SnapshotRequest, Table, TableSnapshot};
 use crate::rebuild::chunk::{Chunk, left};
 use crate::rebuild::criteria::first_unexpired_hour;
+use crate::rebuild::expiry::with_expired_parts;
 use crate::rebuild::method::Method;
 use crate::record::rebuild::{Ending, Group, Rebuild};
 use crate::types::finding::Severity;
@@ -92,11 +93,16 @@ async fn judge(
     group: usize,
     replicas: &[(&Server, &Table)],
 ) -> Step<Verdict> {
-    let parts = || replicas.iter().map(|(_, table)| &table.parts);
     let Some((seal, &(server, table))) = run.record.groups[group].sealed.as_ref().zip(replicas.first())
     else {
         return Ok(Verdict::Changed);
     };
+    let unexpired = Vec::from_iter(
+        replicas
+            .iter()
+            .map(|(server, it)| with_expired_parts(&it.parts, &seal.expiring, server.now_seconds())),
+    );
+    let parts = || unexpired.iter();
     if parts().any(|it| it.mutating || it.version(run.record.counted) != seal.versions.old) {
         return Ok(Verdict::Changed);
     }
@@ -108,6 +114,7 @@ async fn judge(
         let has_expired = first_unexpired_hour(started_seconds, server.now_seconds()) > contents.first_hour;
         if let Some(sealed) = contents.sum.filter(|_| run.record.counted || !has_expired)
             && let Some(method) = &method_after_the_switch(run, server, table).await?
+            && method.criteria.revision == contents.revision
         {
             let (sums, reader) =
                 (comparer.totals.parts_of_target(group), Reader { port: run.port, method, server });

@@ -18,6 +18,8 @@ use crate::rebuild::redesign::{Redesign, Refusal, invalid, shape_of};
 use crate::record::rebuild::{Creation, Rebuild, Variant};
 use crate::sql::engine::{Engine, LOOSE_DIMENSIONS};
 use crate::sql::parse::TableName;
+use crate::sql::quoting::literal;
+use crate::sql::shape::Shape;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::{FenceToken, Names};
@@ -44,16 +46,21 @@ pub(super) async fn prepare(
     check_request(request, &snapshot, target)?;
     let old = shape_of(&target.create_query)?;
     let draft = redesign.draft(&old, &request.dropped_columns).map_err(Refusal::finding)?;
-    let printed =
-        reader.ask(Question::Formatted(draft)).await.map_err(|error| match reader.refused(error) {
+    let printed = reader.ask(Question::Formatted(draft.clone())).await.map_err(|error| {
+        match reader.refused(error) {
             why if why.code != ErrorCode::CapabilityMissing => why,
-            _ => wrong(format!("ClickHouse cannot parse it as one CREATE TABLE: {error}; {SEE_THE_LOG}")),
-        })?;
+            _ => wrong(format!(
+                "ClickHouse cannot parse it as one CREATE TABLE: {error}; {}",
+                hint(port, redesign, &draft)
+            )),
+        }
+    })?;
     let printed = String::from_iter(printed.into_iter().map(|it| it.partition));
     let mut new = redesign.shape(&printed).map_err(Refusal::finding)?;
 
     check_origin(redesign, &new, target).map_err(Refusal::finding)?;
     check_keys(&new).map_err(wrong)?;
+    follow_storage_policy(&reader, target, &old, &mut new).await?;
     check_settings(&old, &new).map_err(wrong)?;
     for function in new_functions(&old, &new).map_err(wrong)? {
         match reader.try_function(&function).await {
@@ -79,6 +86,35 @@ pub(super) async fn prepare(
         is_replicated: new.is_replicated,
         target_designs: targets.iter().map(|(_, it)| it.design()).collect(),
     })
+}
+
+/// Says where the server has found the mistake, or else how to find out.
+fn hint(port: &impl RebuildPort, redesign: &Redesign, draft: &str) -> String {
+    port.clue().and_then(|it| it.explain(redesign, draft)).unwrap_or_else(|| SEE_THE_LOG.to_owned())
+}
+
+/// If only one of the definitions names the policy that the target has by default, the new one follows the target's.
+async fn follow_storage_policy(
+    reader: &Reader<'_, impl RebuildPort>,
+    target: &Table,
+    old: &Shape,
+    new: &mut Shape,
+) -> Result<(), Finding> {
+    const POLICY: &str = "storage_policy";
+    match (old.settings().get(POLICY), new.settings().get(POLICY)) {
+        (Some(own), None) if own == "'default'" => new.add_setting(POLICY, own),
+        (None, Some(named)) => {
+            let used = reader
+                .ask(Question::StoragePolicy(target.name.clone()))
+                .await
+                .map_err(|it| reader.refused(it))?;
+            if used.iter().any(|it| literal(&it.partition) == *named) {
+                new.remove_setting(POLICY);
+            }
+        }
+        _ => {}
+    }
+    Ok(())
 }
 
 /// Refuses what no definition can make right.
@@ -143,7 +179,7 @@ pub(super) async fn create(run: &mut Run<'_, impl RebuildPort>, creation: &Creat
         *run.late_until_ms = late_until_ms;
     }
     for ((server, _), result) in lacking.iter().zip(results) {
-        result.map_err(|error| not_created(request, server, error))?;
+        result.map_err(|error| not_created(run.port, request, server, error))?;
     }
     Err(Stop::Later(0, None))
 }
@@ -163,14 +199,14 @@ fn new_table(name: &TableName, creation: &Creation, target: &Table) -> Result<Ne
     })
 }
 
-fn not_created(request: &Request, server: &Server, error: QueryError) -> Stop {
+fn not_created(port: &impl RebuildPort, request: &Request, server: &Server, error: QueryError) -> Stop {
     let why = refused("the CREATE of the candidate", &server.label, error);
     match (why.code, &request.definition) {
         (ErrorCode::AccessDenied, _) => Stop::Wait(why.remedied(
             "The rebuildUser may not create tables. The platform team allows that with the statements that `grants --rebuild-creates` prints. Or create the candidate with your own ClickHouse login.",
         )),
         (ErrorCode::CapabilityMissing, Some(redesign)) => {
-            let why = format!("{} refuses the table with {error}; {SEE_THE_LOG}", server.label);
+            let why = format!("{} refuses the table with {error}; {}", server.label, hint(port, redesign, ""));
             Stop::Fail(invalid(&redesign.fields(Into::into), &why))
         }
         _ => Stop::Wait(why),

@@ -16,6 +16,7 @@ use crate::admission::rebuild::unchanged;
 use crate::observation::parts::Parts;
 use crate::observation::rebuild::SnapshotRequest;
 use crate::rebuild::chunk::uncopied;
+use crate::rebuild::expiry::expiring_parts;
 use crate::record::Owner;
 use crate::record::rebuild::{Rebuild, Seal, Variant, Watermark};
 use crate::sql::marks::Mark;
@@ -197,6 +198,7 @@ impl<P: RebuildPort> Switch<'_, '_, P> {
                 gaps: parts.old.gaps(),
                 target: run.record.variant.runs_views().then(|| Watermark::at_the_end(parts.old)),
                 contents,
+                expiring: expiring_parts(parts.old, copier.server.now_seconds(), copiers.len()),
             });
         }
         Ok(true)

@@ -10,10 +10,12 @@ use crate::rebuild::backfill::losses::Past;
 use crate::rebuild::chunk::{Across, ByShard, Chunk, Ranges};
 use crate::rebuild::identity::Scan;
 use crate::rebuild::method::Method;
+use crate::rebuild::redesign::clue::Clue;
+use crate::rebuild::refresh::Refresh;
 use crate::rebuild::side::{Column, Structure};
 use crate::rebuild::storage::Storage;
 use crate::rebuild::workload::{Scheduler, Traffic};
-use crate::rebuild::writers::{Profile, Writer};
+use crate::rebuild::writers::{Profile, Seen, Writer};
 use crate::record::VersionedRow;
 use crate::sql::marks::Mark;
 use crate::sql::parse::TableName;
@@ -60,6 +62,17 @@ pub trait RebuildPort: Environment + Sync {
     fn policies_changed(&self, tables: &[TableName], since_ms: u64) -> impl Reply<bool>;
     /// Y-12: the parts with these names, also those that a merge has replaced lately.
     fn parts(&self, server: &ServerUuid, table: &TableName, names: &[&str]) -> impl Reply<Vec<Part>>;
+    /// Y-1: those of these columns that some part of the table does not store.
+    fn unstored_columns(
+        &self,
+        server: &ServerUuid,
+        table: &TableName,
+        columns: &[&str],
+    ) -> impl Reply<Vec<String>>;
+    /// Y-9: the state of these refreshable views on every server that has them.
+    fn refreshes(&self, views: &[TableName]) -> impl Reply<Vec<Refresh>>;
+    /// Y-16: what the last error of the `rebuildUser` has pointed to.
+    fn clue(&self) -> Option<Clue>;
     /// Y-14: the query that people run for the keys that a scan across shards finds.
     fn listing(&self, method: &Method, scan: &Scan) -> Option<String>;
     /// Y-13: when the query log shows the creation of a table, or 0.
@@ -71,20 +84,20 @@ pub trait RebuildPort: Environment + Sync {
     -> impl Reply<Past>;
     /// Y-6: the tables that have the mark of a pause, in every database of every server.
     fn paused_tables(&self) -> impl Reply<BTreeSet<TableName>>;
-    /// Y-9: the inserts of this time that name one of the tables, each kind with the time of its last one.
+    /// Y-9: the inserts of this time that name one of the tables, each kind with the times of its first and its last.
     /// Y-17: also those into other tables that a wait in their workload would lose.
     fn writers(
         &self,
         tables: &[TableName],
         from_seconds: u64,
         until_seconds: Option<u64>,
-    ) -> impl Reply<Vec<(Writer, u64)>>;
+    ) -> impl Reply<Vec<(Writer, Seen)>>;
     /// Y-4: whether the DDL queue has an unfinished entry.
     fn has_backlog(&self) -> impl Reply<bool>;
     /// Y-4: the writes of this kind that are running on any server.
     fn background_writes(&self, of: &Background) -> impl Reply<Writes>;
-    /// Y-9: the logged inserts since this time that a pause or a switch has refused, each kind with its number.
-    fn refused_inserts(&self, since_ms: u64) -> impl Reply<Vec<(RunningQuery, u64)>>;
+    /// Y-9: the logged inserts since this time that a pause, a switch or the wait in this workload has refused, each kind with its number.
+    fn refused_inserts(&self, since_ms: u64, workload: Option<&str>) -> impl Reply<Vec<(RunningQuery, u64)>>;
     /// Y-17: the workloads of every server, and what the operator may do with them.
     fn schedulers(&self) -> impl Reply<Vec<Scheduler>>;
     /// Y-17: the state of one workload, and its running queries.
@@ -177,6 +190,17 @@ pub enum Question {
     Fed { chunk: Chunk, started_seconds: u64 },
     /// Y-15: the same for `Landed`.
     Results { ranges: Ranges, started_seconds: u64 },
+    /// Y-5: `Source` for each column alone, with its name in place of a partition.
+    SourceByColumn(Chunk),
+    /// Y-5: the same for `Landed`.
+    LandedByColumn(Ranges),
+    /// Y-15: a row for each part of the target that has rows which the TTLs of both tables delete by this time, the new ones
+    /// no sooner. It has the part's name in place of a partition, and their first deadline in the target in place of a hash.
+    Expired { by_seconds: u64 },
+    /// Y-3: a row for each partition of the target of which the candidate has rows that the target's TTL may have deleted.
+    Outlived { now_seconds: u64 },
+    /// Y-16: the storage policy that this table uses, in place of a partition.
+    StoragePolicy(TableName),
     /// Y-3: a row if the candidate has any of these.
     Undeleted(Deletion),
     /// Y-11: a row if the scan finds a fault, in these ranges of the target or between them and its other rows below `ends`.
@@ -240,6 +264,8 @@ pub struct Reading {
     pub hour: u64,
     pub rows: u64,
     pub left_out: u64,
+    /// These are left out because of a TTL.
+    pub expiring: u64,
     pub hash: u64,
 }
 

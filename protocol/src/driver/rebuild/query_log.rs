@@ -7,7 +7,7 @@ use crate::driver::ports::Catalog;
 use crate::observation::rebuild::{SnapshotRequest, TableSnapshot};
 use crate::rebuild::changes::{void, void_all};
 use crate::rebuild::method::Method;
-use crate::rebuild::writers::Writer;
+use crate::rebuild::writers::{Seen, Writer};
 use crate::record::rebuild::{Group, Rebuild};
 use crate::sql::parse::TableName;
 use crate::types::finding::Finding;
@@ -33,8 +33,7 @@ pub(super) async fn flush(port: &impl RebuildPort) -> Result<(), Finding> {
 pub(super) struct SurveyedLogs {
     tables: Vec<TableName>,
     until_seconds: u64,
-    /// Each has the time of its last insert.
-    writers: Vec<(Writer, u64)>,
+    writers: Vec<(Writer, Seen)>,
     /// When the target of a backfill was created on each server.
     pub(super) created_seconds: BTreeMap<ServerUuid, u64>,
 }
@@ -73,14 +72,24 @@ impl SurveyedLogs {
             from = until.unwrap_or(now_seconds);
             self.until_seconds = from;
             if until.is_none() {
-                return Ok(Some(self.writers.iter().map(|(writer, _)| writer.clone()).collect()));
+                return Ok(Some(
+                    self.writers
+                        .iter()
+                        .map(|(writer, seen)| Writer { seen: *seen, ..writer.clone() })
+                        .collect(),
+                ));
             }
         }
     }
 
-    fn add(&mut self, found: Vec<(Writer, u64)>, oldest_seconds: u64) {
-        self.writers
-            .retain(|(known, seconds)| *seconds >= oldest_seconds && found.iter().all(|(it, _)| it != known));
+    fn add(&mut self, mut found: Vec<(Writer, Seen)>, oldest_seconds: u64) {
+        self.writers.retain(|(known, earlier)| match found.iter_mut().find(|(it, _)| it == known) {
+            Some((_, seen)) => {
+                seen.first_ms = seen.first_ms.min(earlier.first_ms);
+                false
+            }
+            None => earlier.last_ms / 1_000 >= oldest_seconds,
+        });
         self.writers.splice(..0, found);
         // If there are too many, those stay that a pause can harm.
         self.writers.sort_by_key(|(it, _)| {
@@ -111,7 +120,9 @@ impl Refused {
         record: &Rebuild,
     ) -> Result<BTreeMap<String, u64>, Finding> {
         flush(port).await?;
-        let refused = port.refused_inserts(self.until_ms.max(record.started_seconds * 1_000)).await?;
+        let workload = record.held.as_ref().map(|it| it.workload.as_str());
+        let refused =
+            port.refused_inserts(self.until_ms.max(record.started_seconds * 1_000), workload).await?;
         let mut by_user = self.by_user.clone();
         if refused.is_empty() {
             return Ok(by_user);

@@ -19,7 +19,9 @@ use super::survey::{Survey, Surveyor, survey};
 use crate::rebuild::changes::void_all;
 use crate::rebuild::chunk::Chunk;
 use crate::rebuild::method::Method;
+use crate::rebuild::refresh;
 use crate::record::rebuild::{Attempts, Rebuild, Stage, Variant};
+use crate::sql::parse::TableName;
 use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
@@ -80,6 +82,7 @@ impl Steps {
         send_queued_inserts(run, &survey).await?;
         wait_for_long_queries(run, &survey).await?;
         self.rehearse(run, &survey).await?;
+        wait_for_refreshes(run, &survey).await?;
         self.pause_and_switch(run, &survey).await
     }
 
@@ -266,7 +269,7 @@ impl Steps {
 
     /// It fails the rebuild if the rows would now come from elsewhere, or go elsewhere.
     async fn survey(&mut self, run: &mut Run<'_, impl RebuildPort>) -> Step<Survey> {
-        let survey = survey(run.port, run.request, &mut self.surveyor.logs, run.view).await;
+        let survey = survey(run.port, run.request, &mut self.surveyor, run.view).await;
         if survey.as_ref().is_err_and(|why| why.severity == Severity::Block) {
             // The cause, such as a row policy, may have spoilt the last chunks.
             self.comparer.partitions.outdate();
@@ -331,6 +334,23 @@ async fn wait_for_long_queries(run: &Run<'_, impl RebuildPort>, survey: &Survey)
     let Some(workload) = &survey.workload else { return Ok(()) };
     let mut closing = Closing::new(run.port, workload, &survey.snapshot.servers);
     closing.outlast_running_queries(run.request.max_pause_ms).await.map(drop)
+}
+
+/// Y-9: a refreshable view does not repeat a refresh that the pause has refused.
+async fn wait_for_refreshes(run: &Run<'_, impl RebuildPort>, survey: &Survey) -> Step<()> {
+    if survey.refreshing.is_empty() {
+        return Ok(());
+    }
+    let states = run.port.refreshes(&survey.refreshing).await?;
+    let Some(TableName { database, table }) =
+        refresh::due(&survey.refreshing, &states, run.request.max_pause_ms)
+    else {
+        return Ok(());
+    };
+    let message = format!(
+        "waiting for a refresh of {database}.{table}, which is running or due; SYSTEM STOP VIEW until the switch ends this wait"
+    );
+    Err(Stop::Later(IDLE_MS, Some(waits(Rule::Y9, message))))
 }
 
 fn wait_for_admission<P>(run: &Run<'_, P>) -> Step<()> {

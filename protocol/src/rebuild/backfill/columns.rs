@@ -2,16 +2,12 @@
 
 use super::query::{called, functions, inside, name};
 use super::select::Select;
-use crate::rebuild::expression::{names, reads};
+use crate::rebuild::expression::{is_clock, names, reads};
 use crate::rebuild::mapping::{Inserted, Mapping};
 use crate::rebuild::side::{Column, Side};
 use crate::sql::data_type::{Kind, Type};
 use crate::sql::parse::{Token, tokenize};
 use crate::sql::quoting::identifier;
-
-pub(super) fn is_clock(function: &str) -> bool {
-    ["now", "now64", "today", "utctimestamp", "current_timestamp"].contains(&function.to_lowercase().as_str())
-}
 
 /// The results that are written as `now() AS name`. There are none if the query uses the time for anything else.
 pub(super) fn clock_results<'a>(tokens: &[Token], select: &Select<'a>) -> Vec<&'a str> {

@@ -1,8 +1,8 @@
 //! Y-12: a view groups the rows of one insert, and a backfill those of one chunk. Both give the same totals only if the target's
 //! merges, or its readers, can finish what the query's aggregates have begun.
 
-use super::query::{called, find, inside, outer};
-use super::select::{ALIASES_DEEP, Select};
+use super::query::{called, find, inside, name, outer};
+use super::select::{Select, outside_of_subqueries};
 use crate::rebuild::aggregates::{adds_up, is_aggregate, is_state, named_by, plain};
 use crate::rebuild::expression::{bare, reads};
 use crate::rebuild::side::{Column, Family, Side};
@@ -11,6 +11,8 @@ use std::collections::BTreeSet;
 
 /// Their results do not depend on the order of the rows, unless they add floats.
 const REPEATABLE: [&str; 6] = ["count", "sum", "min", "max", "uniq", "uniqexact"];
+/// An alias may name itself. A total behind more aliases than this does not count as a sum, so its view needs `OtherBatches`.
+const ALIASES_DEEP: usize = 16;
 const CONVERSIONS: [&str; 6] = ["assumenotnull", "cast", "toint", "touint", "tofloat", "todecimal"];
 
 /// What another split of the same rows into inserts does to a column.
@@ -43,7 +45,7 @@ impl<'a> Grouping<'a> {
         let Select { expressions, is_distinct, clauses, .. } = self.select;
         *is_distinct
             || find(clauses, "GROUP").is_some()
-            || expressions.iter().any(|it| self.has_aggregate(it, 0))
+            || expressions.iter().flat_map(|it| outside_of_subqueries(it)).any(|it| self.is_aggregate(it))
             || self.groups_inside()
     }
 
@@ -125,11 +127,7 @@ impl<'a> Grouping<'a> {
     }
 
     fn is_aggregated(&self, output: &Column) -> bool {
-        self.has_aggregate(&[Token::Quoted(output.name.clone())], ALIASES_DEEP + 1)
-    }
-
-    fn has_aggregate(&self, tokens: &[Token], depth: usize) -> bool {
-        self.select.reaches(tokens, depth, &|it| self.is_aggregate(it))
+        self.select.reaches(&[Token::Quoted(output.name.clone())], &|it| self.is_aggregate(it))
     }
 
     /// Whether the tokens begin with the call of an aggregate function.
@@ -144,7 +142,10 @@ impl<'a> Grouping<'a> {
             return (at == 0 || is_additive(&tokens[..at])) && is_additive(&tokens[at + 1..]);
         }
         match tokens {
-            [alias] => self.select.aliased(alias, depth).is_some_and(|it| self.is_additive(it, depth - 1)),
+            [alias] => {
+                let aliased = name(alias).and_then(|it| self.select.aliased(it));
+                depth > 0 && aliased.is_some_and(|it| self.is_additive(it, depth - 1))
+            }
             [Token::Number(_), Token::Symbol('*'), rest @ ..]
             | [rest @ .., Token::Symbol('*' | '/'), Token::Number(_)] => is_additive(rest),
             [Token::Symbol('('), ..] => inside(tokens).is_some_and(is_additive),

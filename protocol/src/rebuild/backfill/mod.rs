@@ -15,7 +15,7 @@ use super::Risk;
 use super::aggregates::NarrowSum;
 use super::changes::Partitions;
 use super::criteria::Criteria;
-use super::expression::{bare, reads};
+use super::expression::{bare, is_clock, reads};
 use super::identity::{Scan, Value};
 use super::mapping::{Inserted, Mapping, Source};
 use super::method::{Method, Unit, check_engines};
@@ -381,17 +381,24 @@ impl Backfill<'_> {
 /// The functions that must be deterministic. `stamps` says that the query reads the clock only to store the time.
 fn functions(text: &str, stamps: bool, mapping: &Mapping, computed: &[&Column]) -> BTreeSet<String> {
     let mut all = query::functions(text);
-    all.retain(|it| !(stamps && columns::is_clock(it)));
+    all.retain(|it| !(stamps && is_clock(it)));
     for Column { default, .. } in columns::unfilled(mapping) {
         // A default such as `now() - at` would give old rows a false value, and not just the time of the backfill.
         let reads_the_row = !reads(default, &mapping.new.columns).is_empty();
-        all.extend(
-            query::functions(default).into_iter().filter(|it| reads_the_row || !columns::is_clock(it)),
-        );
+        all.extend(query::functions(default).into_iter().filter(|it| reads_the_row || !is_clock(it)));
     }
     all.extend(computed.iter().filter(|it| it.is_alias()).flat_map(|it| query::functions(&it.default)));
-    all.retain(|it| !STEADY_FUNCTIONS.iter().any(|start| it.to_lowercase().starts_with(start)));
+    all.retain(|it| !is_steady(it));
     all
+}
+
+/// The functions of an expression that only a server can call deterministic.
+pub(crate) fn doubtful_functions(expression: &str) -> BTreeSet<String> {
+    query::functions(expression).into_iter().filter(|it| !is_steady(it)).collect()
+}
+
+fn is_steady(function: &str) -> bool {
+    STEADY_FUNCTIONS.iter().any(|start| function.to_lowercase().starts_with(start))
 }
 
 fn warnings(view: &View<'_>, reading: &Reading<'_>, feed: &Feed) -> Vec<String> {

@@ -2,8 +2,8 @@
 //! wrap them without an error, so the copy tests each one, and also the sums that merges will make of several chunks.
 
 use super::grouping::Grouping;
-use super::query::{called, outer};
-use super::select::{ALIASES_DEEP, Select};
+use super::query::called;
+use super::select::{Select, has_lambda};
 use crate::rebuild::aggregates::{NARROW_INTEGERS, NarrowSum, is_state, plain};
 use crate::rebuild::mapping::{Inserted, Mapping};
 use crate::rebuild::method::Method;
@@ -59,7 +59,7 @@ pub(super) fn column_guards(mapping: &Mapping, grouping: &Grouping<'_>) -> Vec<S
         let output = mapping.old.column(&column.name).filter(|it| !is_state(it))?;
         let name = &[Token::Quoted(column.name.clone())];
         let is_converted = output.data_type != column.data_type
-            || grouping.select.reaches(name, ALIASES_DEEP + 1, &|it| Widened::of(it).is_some());
+            || grouping.select.reaches(name, &|it| Widened::of(it).is_some());
         guard(&identifier(&column.name), &column.data_type)
             .filter(|_| is_converted && can_grow(name, grouping) && !is_summed_integer(&mapping.new, column))
     };
@@ -129,7 +129,7 @@ pub(super) fn objection(tokens: &[Token], select: &Select<'_>) -> Option<String>
     (0..tokens.len()).find_map(|at| {
         let function = called(&tokens[at..])?;
         let is_unguarded = if function == "finalizeAggregation" {
-            select.reaches(parenthesised(&tokens[at + 1..])?, ALIASES_DEEP + 1, &wraps)
+            select.reaches(parenthesised(&tokens[at + 1..])?, &wraps)
         } else {
             wraps(&tokens[at..]) && !gives_a_state(function)
         };
@@ -149,15 +149,13 @@ fn conversion(tokens: &[Token]) -> Option<(&[Token], &str)> {
     }
 }
 
-fn has_lambda(arguments: &[Token]) -> bool {
-    outer(arguments).any(|at| arguments[at..].starts_with(&[Token::Symbol('-'), Token::Symbol('>')]))
-}
-
+/// If the query may pass a total on in a way that no name shows, any value counts as one.
 fn can_grow(value: &[Token], grouping: &Grouping<'_>) -> bool {
-    grouping.select.reaches(value, ALIASES_DEEP + 1, &|tokens| {
+    let is_total = |tokens: &[Token]| {
         let picks = called(tokens).is_some_and(|it| PICKING.contains(&plain(it).as_str()));
         tokens[0] == Token::Word("OVER".into()) || (grouping.is_aggregate(tokens) && !picks)
-    })
+    };
+    grouping.select.reaches(value, &is_total) || grouping.select.passes_unnamed(&is_total)
 }
 
 /// A condition that fails the query if 64 bits would give another value. There is none for a type without narrow integers.

@@ -1,8 +1,8 @@
 //! Y-12: the SELECTs through which the rows of a view's source pass.
 
-use super::query::{begins_with_table, find, inside, is_query, name, outer};
+use super::query::{begins_with_table, called, find, inside, is_query, name, outer};
 use crate::sql::parse::{TableName, Token, parenthesised, split_list};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// With these, a chunk would give other rows each time, or only as many as one insert does.
 const REFUSED_CLAUSES: [&str; 8] =
@@ -15,8 +15,6 @@ const RELATING_CLAUSES: [(&str, &str); 5] = [
     ("FULL", "it has a FULL JOIN"),
     ("FILL", "it has WITH FILL"),
 ];
-/// An alias may name itself, and then means the source's column.
-pub(super) const ALIASES_DEEP: usize = 4;
 const NOT_FIRST: &str = "it has a SELECT whose first table is not its source; use one view for each source";
 
 /// The subqueries of WITH that read the source.
@@ -27,6 +25,8 @@ pub(super) struct Select<'a> {
     /// Those of WITH and of SELECT, without named subqueries.
     pub(super) expressions: Vec<&'a [Token]>,
     pub(super) aliases: BTreeMap<&'a str, &'a [Token]>,
+    /// The aliases inside its expressions and clauses, and those from the WITH of an outer SELECT.
+    other_aliases: BTreeMap<&'a str, &'a [Token]>,
     pub(super) is_distinct: bool,
     /// What follows its first table.
     pub(super) clauses: &'a [Token],
@@ -61,6 +61,11 @@ impl<'a> Select<'a> {
             select.clauses = &from[1..];
             select.parse_inner(subquery, source, &others)?;
         }
+        for tokens in [select.expressions.clone(), vec![select.clauses]].concat() {
+            select.other_aliases.extend(aliases_in(tokens));
+        }
+        let with = aliases_in(tokens.get(1..find(tokens, "SELECT").unwrap_or(0)).unwrap_or_default());
+        select.inner.iter_mut().for_each(|inner| inner.inherit(&with));
         if let Some(clause) = REFUSED_CLAUSES.into_iter().find(|it| find(select.clauses, it).is_some()) {
             return Err(format!(
                 "it has {clause}, which acts on each insert; apply that when you read the target"
@@ -134,29 +139,91 @@ impl<'a> Select<'a> {
         }
     }
 
-    pub(super) fn aliased(&self, token: &Token, depth: usize) -> Option<&'a [Token]> {
-        self.aliases.get(name(token).filter(|_| depth > 0)?).copied()
+    fn inherit(&mut self, aliases: &[(&'a str, &'a [Token])]) {
+        for (alias, expression) in aliases {
+            self.other_aliases.entry(alias).or_insert(expression);
+        }
+        self.inner.iter_mut().for_each(|inner| inner.inherit(aliases));
     }
 
-    /// Whether the test holds from some token on, in the expression or in the aliases that it uses, also those of inner SELECTs.
-    pub(super) fn reaches(
-        &self,
-        mut tokens: &[Token],
-        depth: usize,
-        test: &dyn Fn(&[Token]) -> bool,
-    ) -> bool {
-        while let [first, rest @ ..] = tokens {
-            let is_name = depth > 0 && name(first).is_some() && rest.first() != Some(&Token::Symbol('('));
-            let in_alias = || self.aliased(first, depth).is_some_and(|it| self.reaches(it, depth - 1, test));
-            let in_inner = || self.inner.iter().any(|it| it.reaches(&tokens[..1], ALIASES_DEEP, test));
-            if test(tokens) || (is_name && (in_alias() || in_inner())) {
-                return true;
+    pub(super) fn aliased(&self, alias: &str) -> Option<&'a [Token]> {
+        self.aliases.get(alias).or(self.other_aliases.get(alias)).copied()
+    }
+
+    /// Whether the test holds from some token on, in the expression or in any alias that it uses, also of inner SELECTs.
+    pub(super) fn reaches(&self, tokens: &[Token], test: &dyn Fn(&[Token]) -> bool) -> bool {
+        // An alias may name itself, and then means the source's column.
+        let (mut open, mut followed) = (vec![tokens], BTreeSet::new());
+        while let Some(tokens) = open.pop() {
+            for rest in outside_of_subqueries(tokens) {
+                if test(rest) {
+                    return true;
+                }
+                let Some(own) = name(&rest[0]) else { continue };
+                let is_call = called(rest).is_some();
+                if followed.insert((own, is_call)) {
+                    open.extend(self.aliased(own).filter(|it| !is_call || is_lambda(it)));
+                    if !is_call && self.inner.iter().any(|it| it.reaches(&rest[..1], test)) {
+                        return true;
+                    }
+                }
             }
-            let subquery = parenthesised(tokens).filter(|it| is_query(it));
-            tokens = &rest[subquery.map_or(0, <[Token]>::len)..];
         }
         false
     }
+
+    /// Whether a value can pass from one expression to another without a name that [`Self::reaches`] follows: as the argument of a
+    /// named lambda, or as a column of a subquery that is taken by its position or by a name that the server has made up.
+    pub(super) fn passes_unnamed(&self, test: &dyn Fn(&[Token]) -> bool) -> bool {
+        let calls_a_lambda = |rest: &[Token]| {
+            called(rest).and_then(|it| self.aliased(it)).is_some_and(is_lambda)
+                && parenthesised(&rest[1..]).is_some_and(|arguments| self.reaches(arguments, test))
+        };
+        let has_column_list =
+            matches!(self.clauses, [keyword, _, Token::Symbol('('), ..] if keyword.is_word("AS"));
+        let is_unnamed = |inner: &Self| {
+            let by_position = has_column_list || self.inner.len() > 1;
+            let has_name = |it: &[Token]| it.len() == 1 || inner.aliases.values().any(|named| *named == it);
+            inner.expressions.iter().any(|it| (by_position || !has_name(it)) && inner.reaches(it, test))
+        };
+        self.expressions.iter().flat_map(|it| outside_of_subqueries(it)).any(calls_a_lambda)
+            || self.inner.iter().any(|it| is_unnamed(it) || it.passes_unnamed(test))
+    }
+}
+
+/// The tokens from each one on, unless that is in a subquery.
+pub(super) fn outside_of_subqueries(tokens: &[Token]) -> impl Iterator<Item = &[Token]> {
+    let all = std::iter::successors(Some(tokens), |rest| {
+        let subquery = parenthesised(rest).filter(|it| is_query(it));
+        rest.get(1 + subquery.map_or(0, <[Token]>::len)..)
+    });
+    all.filter(|rest| !rest.is_empty())
+}
+
+/// Finds each `AS name` at any depth. Its expression begins after the last comma or open bracket.
+fn aliases_in(tokens: &[Token]) -> Vec<(&str, &[Token])> {
+    let (mut found, mut starts) = (Vec::new(), vec![0]);
+    for rest in outside_of_subqueries(tokens) {
+        let at = tokens.len() - rest.len();
+        match rest {
+            [Token::Symbol('(' | '['), ..] => starts.push(at + 1),
+            [Token::Symbol(')' | ']'), ..] => _ = starts.pop(),
+            [Token::Symbol(','), ..] => starts.last_mut().into_iter().for_each(|start| *start = at + 1),
+            [keyword, alias, ..] if keyword.is_word("AS") => {
+                found.extend(name(alias).zip(starts.last().map(|start| &tokens[*start..at])));
+            }
+            _ => {}
+        }
+    }
+    found
+}
+
+fn is_lambda(expression: &[Token]) -> bool {
+    has_lambda(inside(expression).unwrap_or(expression))
+}
+
+pub(super) fn has_lambda(arguments: &[Token]) -> bool {
+    outer(arguments).any(|at| arguments[at..].starts_with(&[Token::Symbol('-'), Token::Symbol('>')]))
 }
 
 /// A name with a dot behind it only qualifies a column.

@@ -2,7 +2,7 @@
 
 use super::grouping::Grouping;
 use super::query::{called, find, name};
-use super::select::{ALIASES_DEEP, Select};
+use super::select::Select;
 use crate::rebuild::aggregates::plain;
 use crate::rebuild::criteria::Aggregate;
 use crate::rebuild::expression::reads;
@@ -81,7 +81,7 @@ impl Reading<'_> {
     }
 
     fn reads_only_keys(&self, tokens: &[Token]) -> bool {
-        !self.select.reaches(tokens, ALIASES_DEEP, &|it| self.is_value(it))
+        !self.select.reaches(tokens, &|it| self.is_value(it))
     }
 
     fn fills_with_keys(&self, column: &Column) -> bool {

@@ -149,6 +149,7 @@ mod tests {
         let old = table("ORDER BY a SETTINGS x = 1, y = 2");
         for same in [
             "PARTITION BY tuple() ORDER BY tuple(a) SETTINGS x = 1, y = 2",
+            "PARTITION BY (tuple()) ORDER BY a SETTINGS x = 1, y = 2",
             "PRIMARY KEY a ORDER BY (a) SETTINGS y = 2, x = 1",
         ] {
             assert_eq!(difference(&old, &table(same)), [""; 0], "{same}");

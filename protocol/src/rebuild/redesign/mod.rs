@@ -3,6 +3,7 @@
 //! [`Redesign::draft`] makes one text of the author's SQL. A server parses that and prints it, without running it. [`Redesign::shape`]
 //! splits what it has printed, and the CREATE is put together from those parts.
 
+pub(crate) mod clue;
 pub(crate) mod difference;
 pub(crate) mod limits;
 mod target;
@@ -132,9 +133,11 @@ impl Redesign {
             (Field::OrderBy, "ORDER BY", &self.order_by),
         ] {
             let Some(key) = key else { continue };
-            let list =
-                Some(inside(key).unwrap_or(key)).filter(|it| !it.trim().is_empty()).unwrap_or("tuple()");
-            shape.set(clause, bracketed(list).ok_or(field.refused("its brackets or quotes do not match"))?);
+            let text = match inside(key).unwrap_or(key).trim() {
+                "" | "tuple()" => "tuple()".to_owned(),
+                list => bracketed(list).ok_or(field.refused("its brackets or quotes do not match"))?,
+            };
+            shape.set(clause, text);
             if target
                 .columns()
                 .any(|(name, it)| has_name(key, &name) && column_clauses(it)[0].contains("Nullable("))
@@ -155,13 +158,19 @@ impl Redesign {
     /// The new definition, from the draft as a server has printed it.
     ///
     /// # Errors
-    /// It is not one empty MergeTree table, or its new key lacks the sampling key.
+    /// It is not one empty MergeTree table, it has no key, or its new key lacks the sampling key.
     pub fn shape(&self, printed: &str) -> Result<Shape, Refusal> {
         let mut shape = Shape::parse(printed).ok_or_else(|| match (&self.order_by, &self.partition_by) {
             (Some(_), _) => Field::OrderBy.refused("write only expressions over the columns, without AS"),
             (_, Some(_)) => Field::PartitionBy.refused("write only expressions over the columns, without AS"),
             _ => Field::Sql.refused(ONE_CREATE),
         })?;
+        // From 25.11, the server would create an unsorted table.
+        if self.sql.is_some() && shape.get("ORDER BY").is_empty() && shape.get("PRIMARY KEY").is_empty() {
+            return Err(Field::Sql.refused(
+                "it has no ORDER BY; add the sorting key, or ORDER BY tuple() for an unsorted table",
+            ));
+        }
         shape.is_replicated |=
             self.engine.as_ref().is_some_and(|it| Engine::parse(it.trim()).is_replicated());
         if self.order_by.is_some() {

@@ -13,6 +13,13 @@ pub struct Compared {
     /// These expire soon, or have arrived after their partition was compared.
     pub rows_left_out: u64,
     pub columns_left_out: Vec<String>,
+    /// Of the rows that are left out, these have expired by a TTL of either table, or expire soon.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub rows_expiring: u64,
+}
+
+pub(super) fn is_zero<T: Default + PartialEq>(number: &T) -> bool {
+    *number == T::default()
 }
 
 /// A number of rows, and the sum of their hashes.
@@ -39,6 +46,9 @@ pub(crate) struct Contents {
     pub(crate) sum: Option<Sum>,
     /// The sum leaves out the rows that expire before this hour of the rebuild.
     pub(crate) first_hour: u64,
+    /// The `Criteria::revision` with which the sum was computed.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub(crate) revision: u32,
 }
 
 /// What the proofs of a backfill's chunks have read, added up.

@@ -1,6 +1,6 @@
 //! Y-2: how far the copy has come in one replica group.
 
-use super::compared::{Contents, Ledger};
+use super::compared::{Contents, Ledger, is_zero};
 use crate::observation::parts::{Ends, Part, Parts, RowsId};
 use crate::observation::rebuild::Both;
 use crate::types::canonical::Digest;
@@ -30,6 +30,9 @@ pub(crate) struct Group {
     /// A backfill has one from its first chunk on, unless release 0.1.3 has copied that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) ledger: Option<Ledger>,
+    /// If the target has a TTL, the candidate has the effects of its mutations up to this number, also on rows that have expired.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub(crate) followed_mutation: u64,
 }
 
 impl Group {
@@ -184,6 +187,19 @@ pub(crate) struct Seal {
     pub(crate) target: Option<BTreeMap<String, Watermark>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) contents: Option<Contents>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) expiring: Vec<ExpiringPart>,
+}
+
+/// A part of the sealed target that its TTL may drop before the audit.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) struct ExpiringPart {
+    pub(crate) partition: String,
+    pub(crate) part: RowsId,
+    /// The highest mutation of its partition, if that has one.
+    pub(crate) mutation: Option<u64>,
+    pub(crate) expires_seconds: u64,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]

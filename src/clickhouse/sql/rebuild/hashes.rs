@@ -1,10 +1,11 @@
 //! Y-5, Y-15: the hash of a row, which is the same in both tables.
 
 use super::shards::belongs_to;
-use crate::clickhouse::sql::{hashable, identifier};
+use crate::clickhouse::sql::{hashable, identifier, literal};
 use publication_protocol::identity::ServerUuid;
 use publication_protocol::unstable::data_type::Type;
 use publication_protocol::unstable::rebuild::{Column, Inserted, Method, Sharding, Source};
+use publication_protocol::unstable::values::canonical;
 
 /// Of a row of the target, as the candidate would store it. Defaults are left out, because they may differ each time.
 pub(super) fn old_hash(method: &Method) -> String {
@@ -13,6 +14,17 @@ pub(super) fn old_hash(method: &Method) -> String {
 
 pub(super) fn new_hash(method: &Method) -> String {
     of_columns(proved(method).map(|it| &it.column))
+}
+
+/// Selects the name and the checksum of each proved column of these rows.
+pub(super) fn by_column(method: &Method, value: fn(&Inserted) -> String, rows: &str) -> String {
+    let each = proved(method).filter(|it| it.column.has_stable_value()).map(|it| {
+        format!("({}, sum({}))", literal(&it.column.name), hash([(&it.column, value(it))].into_iter()))
+    });
+    format!(
+        "SELECT __sum.1 AS __partition, toUInt64(0) AS __rows, __sum.2 AS __hash FROM (SELECT [{}] AS __sums FROM {rows}) ARRAY JOIN __sums AS __sum",
+        Vec::from_iter(each).join(", ")
+    )
 }
 
 /// Of a row of the candidate, or 0 if that belongs to another shard.
@@ -60,30 +72,8 @@ fn hash<'a>(values: impl Iterator<Item = (&'a Column, String)>) -> String {
         if data_type.text.contains("AggregateFunction(") {
             return hashable(&format!("finalizeAggregation({value})"), "");
         }
-        let value = hashable(&with_sorted_maps(&value, &data_type), &data_type.text);
+        let value = hashable(&canonical(&value, &data_type.text), &data_type.text);
         if data_type.nullable { format!("ifNull(cityHash64({value}), 1)") } else { value }
     });
     format!("CAST(cityHash64({}), 'UInt64')", Vec::from_iter(each).join(", "))
-}
-
-/// A server may store the entries of a map in buckets, and then returns them in another order.
-fn with_sorted_maps(value: &str, data_type: &Type) -> String {
-    // Each level of lambdas needs its own name, and an inner type has a shorter text.
-    let item = format!("__item{}", data_type.text.len());
-    let sorted_item = || with_sorted_maps(&item, &Type::parse(&data_type.item()));
-    match data_type.name.as_str() {
-        _ if !data_type.text.contains("Map(") => value.to_owned(),
-        "Map" => format!(
-            "arraySort(arrayMap({item} -> toString({}), arrayZip(mapKeys({value}), mapValues({value}))))",
-            sorted_item()
-        ),
-        "Array" | "Nested" => format!("arrayMap({item} -> {}, {value})", sorted_item()),
-        "Tuple" => {
-            let each = (1..).zip(data_type.elements()).map(|(at, (_, element)): (usize, _)| {
-                with_sorted_maps(&format!("tupleElement({value}, {at})"), &Type::parse(element))
-            });
-            format!("tuple({})", Vec::from_iter(each).join(", "))
-        }
-        _ => value.to_owned(),
-    }
 }

@@ -1,8 +1,8 @@
 //! Y-13: the SQL that finds the partitions in which a backfill would lose history.
 
 use super::blocks::{LAST_BLOCK, bounds, partitions, through};
+use super::expiry::has_expired;
 use super::keys::{Rows, list};
-use super::rows::has_expired;
 use super::shards::{end_of_partition, on_all};
 use crate::clickhouse::sql::{literals, table};
 use publication_protocol::unstable::rebuild::{Across, Both, History, Keys, Loss, Method, Ranges, Total};

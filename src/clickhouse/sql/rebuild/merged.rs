@@ -4,14 +4,15 @@
 //! candidate subtracted.
 
 use super::blocks::{FIRST_BLOCK, LAST_BLOCK, WITH_DELETED_ROWS, is_visible_with_final, place};
+use super::expiry::has_expired;
 use super::hashes::{bits, key_values, new_hash, old_hash};
-use super::rows::has_expired;
 use super::shards::{arrives_last, belongs_to, everywhere, watermark};
 use super::sums::{OldPartition, finalized, readings, stored_rows};
 use crate::clickhouse::sql::{Sql, hashable, identifier, literal, literals};
 use publication_protocol::unstable::rebuild::{
     Aggregate, Content, Ends, Family, Keys, Merging, Method, Side, Unit,
 };
+use publication_protocol::unstable::values::canonical;
 
 /// These stand in place of a hash. A merge may remove the first kind of row at any time, and a TTL the second.
 const REMOVABLE: u64 = 0;
@@ -47,6 +48,7 @@ pub(in crate::clickhouse) fn compare(method: &Method, query: &Merging) -> Sql {
     }
     let compared = format!(
         "(SELECT {names}, countIf(__sign = 1 AND __counts) AS __equal, countIf(__sign = 1 AND NOT __counts) AS __skipped, \
+         countIf(__sign = 1 AND __value = {EXPIRING}) AS __ending, \
          {differs} AS __differs FROM (SELECT *, __value != {EXPIRING} AND {} AS __counts FROM (SELECT * FROM ({}) UNION ALL SELECT * FROM ({}))) \
          GROUP BY {keys}) GROUP BY {names}",
         old.has_no_later_row(),
@@ -57,6 +59,7 @@ pub(in crate::clickhouse) fn compare(method: &Method, query: &Merging) -> Sql {
         ("partition", id.as_str()),
         ("rows", "sum(__equal)"),
         ("left_out", "sum(__skipped)"),
+        ("expiring", "sum(__ending)"),
         ("hash", "max(__differs)"),
     ];
     Sql([readings(&fields, &compared), old.stored(), new.stored()].join(" UNION ALL "))
@@ -227,8 +230,10 @@ impl Rows<'_> {
     }
 
     fn hash_of_aggregates(&self, all: &[Aggregate]) -> String {
-        let exact = all.iter().filter(|it| it.error == 0).map(|it| {
-            if it.adds_up { bits(&self.aggregated(it)) } else { hashable(&self.aggregated(it), "") }
+        let exact = all.iter().filter(|it| it.error == 0).map(|it| match self.aggregated(it) {
+            value if it.adds_up => bits(&value),
+            value if it.is_state => hashable(&value, ""),
+            value => hashable(&canonical(&value, &it.column.data_type), ""),
         });
         let exact = Vec::from_iter(exact);
         let hash =

@@ -3,9 +3,11 @@
 //! A row or a tuple that is read into a struct of the protocol has the fields of that struct, in their order.
 
 mod blocks;
+mod expiry;
 mod hashes;
 mod history;
 mod keys;
+pub(in crate::clickhouse) mod logged;
 pub(in crate::clickhouse) mod merged;
 pub(in crate::clickhouse) mod past;
 pub(in crate::clickhouse) mod rows;
@@ -15,17 +17,22 @@ pub(in crate::clickhouse) mod sums;
 pub(crate) use blocks::late_rows;
 pub(in crate::clickhouse) use keys::listing;
 
-use super::activity::{HEAD, called};
 use super::aftermath::drop_limit;
 use super::{Inner, OWN_DATABASES, Sql, literal, literals, table};
 use publication_protocol::identity::Names;
 use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::rebuild::{Background, Mark, NewTable, QUERY_PREFIX, SnapshotRequest};
-use publication_protocol::unstable::server_error::{TABLE_UUID_MISMATCH, TOO_MANY_PARTS};
 
 /// The fields of a `Part`.
 const PART: &str = "name, partition_id, min_block_number, max_block_number, rows, data_uncompressed_bytes, cityHash64(hash_of_all_files), \
-    toUInt64(delete_ttl_info_max), toBool(has_lightweight_delete), toBool(level), toUInt64(modification_time)";
+    toUInt64(delete_ttl_info_max), toBool(has_lightweight_delete), toBool(level), toUInt64(modification_time), \
+    toUInt64(arrayMin(arrayFilter(it -> it > 0, arrayPushBack(rows_where_ttl_info.min, delete_ttl_info_min))))";
+/// It rises with each mutation of a table, and is 0 for those of a rebuild.
+fn mutation_number() -> String {
+    format!(
+        "if(position(command, '{QUERY_PREFIX}') = 0, toUInt64OrZero(extract(mutation_id, '[0-9]+')) + 1, 0)"
+    )
+}
 
 /// The clock, the tables, their databases' engines, their Keeper paths and the running statements. With `parts_of`, also parts and
 /// mutations, and on request the parts that a user has detached.
@@ -63,8 +70,8 @@ pub(in crate::clickhouse) fn snapshot(ask: &SnapshotRequest) -> Vec<Inner> {
             "SELECT database, table, data_version, ({PART}) FROM system.parts WHERE {these} AND active"
         ));
         reads.push(format!(
-            "SELECT database, table, min(is_done), maxIf(toUInt64OrZero(extract(mutation_id, '[0-9]+')) + 1, position(command, '{QUERY_PREFIX}') = 0) \
-             FROM system.mutations WHERE {these} GROUP BY database, table"
+            "SELECT database, table, min(is_done), max({}) FROM system.mutations WHERE {these} GROUP BY database, table",
+            mutation_number()
         ));
         if ask.with_detached {
             reads.push(format!(
@@ -84,12 +91,44 @@ pub(in crate::clickhouse) fn parts(table: &TableName, names: &[&str]) -> Inner {
     ))
 }
 
+/// Y-1: those of these columns that some part does not store. A patch has only the columns that it changes.
+pub(in crate::clickhouse) fn unstored_columns(table: &TableName, columns: &[&str]) -> Inner {
+    let columns = literals(columns.iter().copied());
+    Inner(format!(
+        "SELECT missing FROM (SELECT DISTINCT arrayJoin(arrayFilter(it -> NOT has(stored, it), [{columns}])) AS missing \
+         FROM (SELECT groupArrayIf(column, column IN ({columns})) AS stored FROM system.parts_columns \
+         WHERE {} AND active AND rows > 0 AND NOT startsWith(partition_id, 'patch-') GROUP BY name))",
+        among("table", std::slice::from_ref(table))
+    ))
+}
+
+/// Y-9: the fields of a `Refresh`.
+pub(in crate::clickhouse) fn refreshes(views: &[TableName]) -> Inner {
+    Inner(format!(
+        "SELECT database, view, toString(status), toUInt64(greatest(ifNull(next_refresh_time - now(), 0), 0)) FROM system.view_refreshes WHERE {}",
+        among("view", views)
+    ))
+}
+
+/// The rows of patches that `total_rows` counts, as it does on 25.8.
+pub(in crate::clickhouse) fn counted_patch_rows(table: &TableName) -> Inner {
+    let tables = std::slice::from_ref(table);
+    Inner(format!(
+        "SELECT toUInt64(least(patched, greatest(toInt64(total - stored), 0))) FROM (SELECT sum(rows) - patched AS stored, \
+         sumIf(rows, startsWith(partition_id, 'patch-')) AS patched, ifNull((SELECT sum(total_rows) FROM system.tables WHERE {}), 0) AS total \
+         FROM system.parts WHERE {} AND active)",
+        among("name", tables),
+        among("table", tables)
+    ))
+}
+
 /// Y-3.
 pub(in crate::clickhouse) fn finished_mutations(name: &TableName) -> Inner {
     // A command that is not text cannot be repeated.
     Inner(format!(
-        "SELECT if(isValidUTF8(command), command, ''), mapFromArrays(block_numbers.partition_id, block_numbers.number) FROM system.mutations \
+        "SELECT if(isValidUTF8(command), command, ''), mapFromArrays(block_numbers.partition_id, block_numbers.number), {} FROM system.mutations \
          WHERE database = {} AND table = {} AND is_done",
+        mutation_number(),
         literal(&name.database),
         literal(&name.table)
     ))
@@ -132,31 +171,12 @@ pub(in crate::clickhouse) fn policies(all: &[TableName]) -> Inner {
     ))
 }
 
-/// Y-12: a logged statement that changes one of those policies, or takes a role away while they exist. A role that applies
-/// only for a while, or is missing for a while, needs such a statement.
-pub(in crate::clickhouse) fn changes_of_policies(all: &[TableName], since_ms: u64) -> Inner {
-    const OF_A_POLICY: &str = r"(?i)^\s*(CREATE|ALTER|DROP)\s*(ROW\s*)?POLICY";
-    const OF_A_ROLE: &str = r"(?i)^\s*(REVOKE|DROP\s*ROLE|SET\s*DEFAULT|ALTER\s*USER)|^\s*(GRANT|CREATE\s*(ROLE|USER)).*\bREPLACE\b";
-    let names = Vec::from_iter(all.iter().map(|it| it.table.as_str()).chain(["*"]).map(mentions));
-    Inner(format!(
-        "SELECT query_kind FROM system.query_log WHERE {} AND query_kind NOT IN ('Select', 'Insert') \
-         AND (match({HEAD}, {}) AND ({} OR 'Merge' IN (SELECT engine FROM system.tables WHERE {})) \
-         OR match({HEAD}, {}) AND 1 IN (SELECT 1 FROM ({}))) LIMIT 1",
-        since(since_ms),
-        literal(OF_A_POLICY),
-        names.join(" OR "),
-        among("name", all),
-        literal(OF_A_ROLE),
-        policies(all).0,
-    ))
-}
-
 /// As the user that copies: a row if it sees fewer rows than the parts have. A merge during the query can cause one too, and so does
 /// a table that does not state its rows. A Distributed table has those of its local tables, which are asked too.
-pub(in crate::clickhouse) fn hidden_rows(target: &TableName) -> Sql {
+pub(in crate::clickhouse) fn hidden_rows(target: &TableName, patch_rows: u64) -> Sql {
     Sql(format!(
         "SELECT {} FROM system.tables WHERE database = {} AND name = {} AND engine != 'Distributed' \
-         AND ifNull(total_rows > (SELECT count() FROM {}), 1)",
+         AND ifNull(total_rows > (SELECT count() FROM {}) + {patch_rows}, 1)",
         rows::FOUND,
         literal(&target.database),
         literal(&target.table),
@@ -164,119 +184,11 @@ pub(in crate::clickhouse) fn hidden_rows(target: &TableName) -> Sql {
     ))
 }
 
-pub(in crate::clickhouse) fn has_query_log() -> Inner {
-    Inner("SELECT name FROM system.tables WHERE database = 'system' AND name = 'query_log'".to_owned())
-}
-
-/// The table stays when the log is turned off. If it is on, it has at least the operator's own queries. A row policy may show
-/// only those, and then the log counts as off too.
-pub(in crate::clickhouse) fn logs_queries(since_ms: u64) -> Inner {
-    let Inner(filtered) = super::preflight::filtered("'query_log'");
-    Inner(format!(
-        "SELECT query_kind FROM system.query_log WHERE {} AND 'query_log' NOT IN ({filtered}) LIMIT 1",
-        since(since_ms)
-    ))
-}
-
-/// Each further log would take a tenth of a second.
-pub(in crate::clickhouse) fn flush_query_log() -> Sql {
-    Sql("SYSTEM FLUSH LOGS query_log".to_owned())
-}
-
-pub(in crate::clickhouse) fn flush_all_logs() -> Sql {
-    Sql("SYSTEM FLUSH LOGS".to_owned())
-}
-
 pub(in crate::clickhouse) fn paused_tables() -> Inner {
     Inner(format!(
         "SELECT toValidUTF8(database), toValidUTF8(name) FROM system.tables \
          WHERE {OWN_DATABASES} AND endsWith(engine, 'MergeTree') AND position(engine_full, {}) > 0",
         literal(&Mark::Pause.text())
-    ))
-}
-
-/// Whether a logged query may name this table. A name with a quote is escaped in the text.
-fn mentions(table: &str) -> String {
-    format!("position(query, {}) > 0", literal(table.split(['`', '"', '\\']).next().unwrap_or_default()))
-}
-
-/// The rows of the query log from this time on. Its primary key lets the server skip the others.
-fn since(ms: u64) -> String {
-    let time = format!("toDateTime({})", ms / 1_000);
-    format!(
-        "event_date >= toDate({time}) - 1 AND event_time >= {time} AND toUnixTimestamp64Milli(event_time_microseconds) >= {ms}"
-    )
-}
-
-/// Y-8. A statement that has failed counts too, because it may only have timed out. The candidate's name begins with the target's.
-pub(in crate::clickhouse) fn hidden_changes(target: &str, since_ms: u64) -> Inner {
-    const VERBS: &str = r"(?i)\b((?:DROP|DETACH|ATTACH)\s*PART(?:ITION)?|TO\s*TABLE|KILL\s*MUTATION|^\s*TRUNCATE|^\s*RESTORE|DEDUPLICATE|^\s*(?:CREATE|ALTER)\s*(?:ROW\s*)?POLICY|RESET SETTING enable_block_number_column)\b";
-    Inner(format!(
-        "SELECT place, head, verb, ids FROM (SELECT DISTINCT toValidUTF8(current_database) AS place, toValidUTF8(substring({HEAD}, 1, 1024)) AS head, \
-         replaceRegexpOne(upper(arrayJoin(extractAll({HEAD}, {}))), {}, {}) AS verb, extractAll(query, {}) AS ids FROM system.query_log WHERE {} \
-         AND (query_kind = 'KillQuery' OR (query_kind IN ('Alter', 'Drop', 'Restore', 'Optimize', 'Create') AND {})))",
-        literal(VERBS),
-        literal(r"\s*(PART|TABLE|MUTATION)|.*(POLICY)"),
-        literal(r" \1\2"),
-        literal(r"'([0-9a-z-]+)_[0-9]+_[0-9]+_[0-9_]+'"),
-        since(since_ms),
-        mentions(target),
-    ))
-}
-
-/// Y-9: the inserts of this time whose text has one of these names, without their values. The flush of an asynchronous insert
-/// has no user, although newer servers log one.
-pub(in crate::clickhouse) fn writers(
-    tables: &[TableName],
-    from_seconds: u64,
-    until_seconds: Option<u64>,
-) -> Inner {
-    let on = |setting: &str| format!("Settings['{setting}'] IN ('1', 'true')");
-    let off = |setting: &str| format!("Settings['{setting}'] IN ('0', 'false')");
-    // The whole column list is needed, but nothing of what follows it in ever new variants.
-    let up_to_rows = format!(
-        "replaceRegexpOne({HEAD}, {}, {})",
-        literal(r"(?is)(\s(?:SELECT\s+[^\s,)]|VALUES\s*\(\s*\?)).*"),
-        literal(r"\1")
-    );
-    let until = until_seconds.map(|it| format!(" AND event_time < toDateTime({it})"));
-    let in_the_time = since(from_seconds * 1_000) + &until.unwrap_or_default();
-    let names: Vec<String> = tables.iter().map(|name| mentions(&name.table)).collect();
-    Inner(format!(
-        "SELECT (('', who, place, head, called), toBool(unwaited), toBool(ignores), toBool(queues), toBool(is_strict), zone, workload, toBool(is_limited), toBool(breaks)), last \
-         FROM (SELECT toUInt64(max(event_time)) AS last, if(query_kind = 'AsyncInsertFlush', '', toValidUTF8(user)) AS who, \
-         toValidUTF8(current_database) AS place, toValidUTF8(substring({up_to_rows}, 1, 32768)) AS head, {} AS called, \
-         toUInt8({} AND ({} OR query_kind = 'AsyncInsertFlush')) AS unwaited, toUInt8({}) AS ignores, \
-         toUInt8({} AND NOT {} AND NOT {}) AS queues, toUInt8({}) AS is_strict, toValidUTF8(toString(Settings['workload'])) AS workload, \
-         toUInt8(Settings['max_execution_time'] NOT IN ('', '0')) AS is_limited, \
-         toUInt8(is_limited AND Settings['timeout_overflow_mode'] = 'break') AS breaks, \
-         ifNull(nullIf(toString(Settings['session_timezone']), ''), serverTimezone()) AS zone FROM system.query_log WHERE {in_the_time} AND is_initial_query \
-         AND query_kind IN ('Insert', 'AsyncInsertFlush') AND ({} OR (breaks AND workload != '')) \
-         GROUP BY who, place, head, called, unwaited, ignores, queues, is_strict, zone, workload, is_limited, breaks \
-         ORDER BY unwaited DESC, breaks DESC, ignores DESC, queues, workload LIMIT 2000)",
-        called(),
-        off("wait_for_async_insert"),
-        on("async_insert"),
-        on("materialized_views_ignore_errors"),
-        off("prefer_localhost_replica"),
-        on("distributed_foreground_insert"),
-        on("insert_distributed_sync"),
-        off("input_format_skip_unknown_fields"),
-        names.join(" OR "),
-    ))
-}
-
-/// Y-9. A client that waits for an asynchronous insert has its own row beside that of the flush.
-pub(in crate::clickhouse) fn refused_inserts(since_ms: u64) -> Inner {
-    Inner(format!(
-        "SELECT ('', toValidUTF8(user) AS who, toValidUTF8(current_database) AS place, toValidUTF8(substring({HEAD}, 1, 512)) AS head, \
-         {} AS called), count() FROM system.query_log \
-         WHERE {} AND is_initial_query \
-         AND (query_kind = 'Insert' OR Settings['wait_for_async_insert'] IN ('0', 'false')) \
-         AND (exception_code = {TABLE_UUID_MISMATCH} OR (exception_code = {TOO_MANY_PARTS} AND position(exception, '{}') > 0)) GROUP BY who, place, head, called",
-        called(),
-        since(since_ms),
-        Mark::Pause.setting(),
     ))
 }
 

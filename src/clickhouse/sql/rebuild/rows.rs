@@ -1,17 +1,18 @@
 //! Y-1, Y-2, Y-5: the SQL that copies, deletes and proves a rebuild's rows. No value leaves the server.
 
 use super::blocks::{FIRST_BLOCK, chunk_of, counts_of_parts, stored_chunk, within};
-use super::hashes::{landed_hash, old_hash, sharding_key};
+use super::hashes::{by_column, landed_hash, old_hash, sharding_key};
 use super::shards::{everywhere, waiting};
 use super::sums::for_the_ledger;
-use super::{history, keys};
+use super::{expiry, history, keys};
 use crate::clickhouse::conversion::Conversion;
 use crate::clickhouse::sql::{Sql, identifier, literal, literals, table};
 use publication_protocol::identity::ServerUuid;
 use publication_protocol::unstable::rebuild::{
-    Chunk, Deletion, Expiry, Inserted, Method, QUERY_PREFIX, Question, Sharding, Source,
+    Chunk, Deletion, Inserted, Method, QUERY_PREFIX, Question, Sharding, Source,
 };
 use publication_protocol::unstable::server_error::{MISFIT, TIMEOUT_EXCEEDED};
+use publication_protocol::unstable::values::{canonical, cast};
 
 /// The columns of an answer that only says whether there is a row.
 pub(super) const FOUND: &str = "'' AS __partition, toUInt64(1) AS __rows, toUInt64(0) AS __hash";
@@ -66,11 +67,14 @@ fn changes(inserted: &Inserted) -> Vec<String> {
         _ => return Vec::new(),
     };
     let Conversion { mut changes, rounds } = Conversion::of(&old, from, to);
-    let back = format!("CAST({}, {})", inserted.value(), literal(from));
-    let differs = |value: String| format!("toString(tuple({value})) != toString(tuple({old}))");
+    let text = |value: &str, data_type: &str| format!("toString(tuple({}))", canonical(value, data_type));
+    let differs = |(value, data_type): (String, &String)| {
+        format!("{} != {}", text(&value, data_type), text(&old, from))
+    };
     // The old value will be gone, so '007' must not become 7, nor a long decimal the nearest float.
     if rounds || from.contains("String") || from.contains("Decimal") {
-        changes.push([inserted.value(), back].map(differs).join(" AND "));
+        changes
+            .push([(inserted.value(), to), (cast(&inserted.value(), from), from)].map(differs).join(" AND "));
     }
     // Float32 prints 0.1 too, but stores another number.
     let wide = to.replace("BFloat16", "Float64").replace("Float32", "Float64");
@@ -117,6 +121,18 @@ pub(in crate::clickhouse) fn ask(method: &Method, server: &ServerUuid, question:
         Question::Landed(ranges) => {
             checksum(&landed_hash(method, server), &format!("{candidate} WHERE {}", within(ranges)))
         }
+        Question::SourceByColumn(chunk) => by_column(method, Inserted::value, &chunk_of(method, chunk, "")),
+        Question::LandedByColumn(ranges) => by_column(
+            method,
+            |it| identifier(&it.column.name),
+            &format!("{candidate} WHERE {}", within(ranges)),
+        ),
+        Question::Expired { by_seconds } => expiry::expired(method, *by_seconds),
+        Question::Outlived { now_seconds } => expiry::outlived(method, *now_seconds),
+        Question::StoragePolicy(name) => format!(
+            "SELECT storage_policy AS __partition, toUInt64(1) AS __rows, toUInt64(0) AS __hash FROM system.tables WHERE {}",
+            super::among("name", std::slice::from_ref(name))
+        ),
         Question::Undeleted(deletion) => {
             format!("SELECT {FOUND} FROM {candidate} WHERE {} LIMIT 1", deleted(method, deletion))
         }
@@ -185,11 +201,4 @@ pub(in crate::clickhouse) fn ask(method: &Method, server: &ServerUuid, question:
             )
         }
     })
-}
-
-pub(super) fn has_expired(rules: &[Expiry], at_seconds: u64) -> String {
-    let each = rules.iter().map(|Expiry { at, condition }| {
-        format!("toDateTime({at}) <= toDateTime({at_seconds}) AND ({condition})")
-    });
-    format!("ifNull({}, 0)", Vec::from_iter(each.chain(["0".to_owned()])).join(" OR "))
 }

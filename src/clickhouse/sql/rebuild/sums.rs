@@ -1,14 +1,15 @@
 //! Y-15: the SQL that adds up the rows of whole parts, and what both queries of the comparison have in common.
 
 use super::blocks::{WITH_DELETED_ROWS, has_offsets};
+use super::expiry::applies;
 use super::hashes::{bits, key_values, landed_hash, of_columns, old_hash};
 use crate::clickhouse::sql::{Sql, hashable, identifier, literals, table};
 use publication_protocol::identity::ServerUuid;
-use publication_protocol::unstable::rebuild::{Aggregate, Content, Expiry, LAST_HOUR, Merged, Method, hours};
+use publication_protocol::unstable::rebuild::{Aggregate, Content, LAST_HOUR, Merged, Method, hours};
 use std::ops::Range;
 
 /// The fields of a `Reading`.
-const FIELDS: [(&str, &str); 9] = [
+const FIELDS: [(&str, &str); 10] = [
     ("table", "String"),
     ("shard", "UInt64"),
     ("part", "String"),
@@ -17,6 +18,7 @@ const FIELDS: [(&str, &str); 9] = [
     ("hour", "UInt64"),
     ("rows", "UInt64"),
     ("left_out", "UInt64"),
+    ("expiring", "UInt64"),
     ("hash", "UInt64"),
 ];
 
@@ -159,11 +161,10 @@ pub(super) fn finalized(aggregate: &Aggregate, value: &str) -> String {
 /// The hour of the rebuild in which a row expires.
 fn hour(method: &Method, of_candidate: bool, started_seconds: u64) -> String {
     let expiry = &method.criteria.expiry;
-    let each =
-        (if of_candidate { &expiry.new } else { &expiry.old }).iter().map(|Expiry { at, condition }| {
-            let hour = format!("intDiv(toInt64(toDateTime({at})) - {started_seconds}, 3600)");
-            format!(", ifNull(if({condition}, {hour}, {LAST_HOUR}), {LAST_HOUR})")
-        });
+    let each = (if of_candidate { &expiry.new } else { &expiry.old }).iter().map(|rule| {
+        let hour = format!("intDiv(toInt64(toDateTime({})) - {started_seconds}, 3600)", rule.at);
+        format!(", ifNull(if({}, {hour}, {LAST_HOUR}), {LAST_HOUR})", applies(rule))
+    });
     let hours = Vec::from_iter(hours().map(|it| it.to_string())).join(", ");
     format!("roundDown(least(toInt64({LAST_HOUR}){}), [{hours}])", String::from_iter(each))
 }

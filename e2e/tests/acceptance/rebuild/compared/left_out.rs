@@ -38,6 +38,28 @@ pub async fn expiring_rows(s: &mut Stage) -> Result<()> {
     expect("a chunk was copied again", &(leak.0.load(Ordering::SeqCst) > 2), &true)
 }
 
+/// The TTL drops a partition of the old table while the EXCHANGE is on its way.
+// proves: Y-8
+pub async fn expiry_before_the_audit(s: &mut Stage) -> Result<()> {
+    s.allow_rebuilds(|_| {}).await?;
+    for (name, engine) in [("plain", "MergeTree"), ("replacing", "ReplacingMergeTree")] {
+        let trial = Trial::new(s, name);
+        let keys = ["(id, at)", "(at, id)"].map(|key| format!("PARTITION BY user_id ORDER BY {key} TTL at"));
+        let [old, new] = keys.each_ref().map(|keys| Table { keys, engine, ..PLAIN });
+        trial.create(old, new).await?;
+        trial.sql("SYSTEM STOP TTL MERGES {table}").await?;
+        trial.sql("INSERT INTO {table} SELECT number, number % 2, now() + [-60, 900000][number % 2 + 1] FROM numbers(100)").await?;
+        trial.start(json!({})).await?;
+        let exchange = trial.switch_until(StatementKind::Exchange, "").await?;
+        trial.sql("SYSTEM START TTL MERGES {table}").await?;
+        trial.until_true("SELECT count() = 50 FROM {table}").await?;
+        exchange.release();
+        has_outcome(&trial.ending().await?, &["Succeeded"])?;
+        trial.has_rows("SELECT count() FROM {table} WHERE user_id = 1", "SELECT 50").await?;
+    }
+    s.unmarked().await
+}
+
 /// The dropped part has no key of its own, and its array is not compared. The other partition is copied only once.
 // proves: Y-15
 pub async fn dropped_part(s: &mut Stage) -> Result<()> {

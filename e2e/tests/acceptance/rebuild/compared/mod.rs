@@ -52,6 +52,8 @@ pub const CASES: &[Case] = &[
     }),
     case("rebuild_compared_without_a_log_or_a_grant", ONE_SERVER, |s| Box::pin(unlogged::unreadable(s))),
     case("rebuild_uncompared_rows_have_checksums", ONE_SERVER, |s| Box::pin(left_out::expiring_rows(s))),
+    case("rebuild_audit_after_an_expiry", ONE_SERVER, |s| Box::pin(left_out::expiry_before_the_audit(s))),
+    case("rebuild_undo_names_converted_columns", ONE_SERVER, |s| Box::pin(report::undo_of_a_conversion(s))),
     case("rebuild_uncompared_column_follows_the_log", ONE_SERVER, |s| Box::pin(left_out::dropped_part(s))),
     case("rebuild_compared_without_a_log_says_so", ONE_SERVER, |s| Box::pin(unlogged::merge(s))),
 ];

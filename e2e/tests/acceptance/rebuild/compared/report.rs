@@ -15,6 +15,7 @@ use serde_json::{Value, json};
 struct Comparison {
     rows: u64,
     rows_left_out: u64,
+    rows_expiring: u64,
     columns_left_out: Vec<String>,
     query_log_missing: bool,
 }
@@ -33,7 +34,12 @@ pub async fn expiring_rows(s: &mut Stage) -> Result<()> {
         trial
             .sql(&format!("INSERT INTO {{table}} SELECT number, number % 7, {expiry} FROM numbers(1000)"))
             .await?;
-        reports(trial, build, Comparison { rows: 900, rows_left_out: 100, ..Comparison::default() }).await?;
+        reports(
+            trial,
+            build,
+            Comparison { rows: 900, rows_left_out: 100, rows_expiring: 100, ..Comparison::default() },
+        )
+        .await?;
         trial.has_rows("SELECT id FROM {table}", "SELECT number FROM numbers(1000)").await
     })
     .await
@@ -78,6 +84,19 @@ pub async fn command(s: &mut Stage) -> Result<()> {
     let said = text(&output);
     let has_the_line = said.lines().any(|line| line.contains("compared") && line.contains("789"));
     expect(&said, &(output.status.code(), has_the_line), &(Some(0), true))
+}
+
+/// Neither the result nor the preview of the undo promises the old values.
+// proves: Y-10
+pub async fn undo_of_a_conversion(s: &mut Stage) -> Result<()> {
+    s.allow_rebuilds(|_| {}).await?;
+    let trial = Trial::new(s, "sellers");
+    trial.create_beside("", PLAIN).await?;
+    trial.sql("INSERT INTO {table} SELECT number, number, 0 FROM numbers(10)").await?;
+    let change = [&trial.target, "--order-by", "user_id", "--set", "user_id=user_id*100"];
+    s.rebuild_command(&change, 0, &["--undo", "does not restore", "computed or dropped: user_id."]).await?;
+    s.rebuild_command(&[&trial.target, "--undo"], 0, &["convert them back with --set: user_id"]).await?;
+    trial.has_rows("SELECT user_id FROM {table}", "SELECT number * 100 FROM numbers(10)").await
 }
 
 /// The repair takes several chunks, and the status names its cause meanwhile.

@@ -55,6 +55,11 @@ pub struct Expectation {
     pub not_in_error: Vec<String>,
     #[serde(default)]
     pub warnings: Vec<String>,
+    /// The status has each of these texts in its JSON.
+    #[serde(default)]
+    pub has: Vec<String>,
+    #[serde(default)]
+    pub lacks: Vec<String>,
     /// The rebuild has not begun to copy, and has sent no ALTER of the target.
     #[serde(default)]
     pub untouched: bool,

@@ -106,6 +106,15 @@ fn judge_status(status: &Value, expected: &Expectation) -> Result<()> {
             expect(&format!("whether {text:?} is in {error}"), &error_names(status, text), &is_wanted)?;
         }
     }
+    for (texts, is_wanted) in [(&expected.has, true), (&expected.lacks, false)] {
+        for text in texts {
+            expect(
+                &format!("whether {text:?} is in {status}"),
+                &status.to_string().contains(text),
+                &is_wanted,
+            )?;
+        }
+    }
     warns_of(status, &Vec::from_iter(expected.warnings.iter().map(String::as_str)))
 }
 

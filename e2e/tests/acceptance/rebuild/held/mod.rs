@@ -33,6 +33,7 @@ pub const CASES: &[Case] = &[
     }),
     case("held_writers_refusals", ONE_SERVER, |s| Box::pin(held(s, obstacles::refusals))),
     case("held_writers_with_time_limits", ONE_SERVER, |s| Box::pin(held(s, obstacles::time_limits))),
+    case("held_writers_with_a_limit_on_queries", ONE_SERVER, |s| Box::pin(held(s, obstacles::query_limit))),
     case("held_writers_and_a_long_query", ONE_SERVER, |s| Box::pin(held(s, obstacles::long_query))),
     case("held_writers_that_wait_for_another_shard", TWO_BY_ONE, |s| {
         Box::pin(held(s, obstacles::foreground))

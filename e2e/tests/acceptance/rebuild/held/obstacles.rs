@@ -4,9 +4,11 @@ use super::{
     CLOSE, DIRECT, FOREGROUND, UNWAITED, WORKLOAD, delay, hold_in, is_restored, platform_command, start,
     switched, undisturbed, writers,
 };
+use crate::rebuild::SEALED;
 use crate::rebuild::bed::{LONG, USER};
 use crate::rebuild::trial::stops_with;
 use crate::stage::{Stage, expect};
+use futures::future::join_all;
 use publication_e2e::Result;
 use publication_e2e::cluster::PUBLISHER;
 use serde_json::{Value, json};
@@ -148,4 +150,33 @@ pub async fn foreground(s: &mut Stage) -> Result<()> {
     println!("with queued foreground inserts: {}", status["conditions"][0]["message"]);
     s.cancel_rebuild().await?;
     undisturbed(s, writers, &["events"]).await
+}
+
+/// All waiting inserts start at once when the workload opens.
+// proves: Y-17
+pub async fn query_limit(s: &mut Stage) -> Result<()> {
+    let server = s.env.cluster.member(0)?;
+    let insert = async |id: u32| {
+        let statement = format!("INSERT INTO {}.events SELECT {id}, 1, 1 WHERE NOT sleep(2)", s.database);
+        server.sql_with(&statement, &[WORKLOAD, ("max_concurrent_queries_for_user", "4")]).await
+    };
+    insert(0).await?;
+    let sealed = delay(s, SEALED)?;
+    start(s, json!({})).await?;
+    sealed.reached(1, LONG).await?;
+    let switch = async {
+        s.everywhere_gives("SELECT sum(queue_length) >= 12 FROM system.scheduler", "1").await?;
+        sealed.release();
+        switched(s).await
+    };
+    let (answers, status) = futures::join!(join_all((1..=12).map(insert)), switch);
+    let (status, refused) = (status?, answers.iter().filter(|it| it.is_err()).count());
+    let shown = status["writers"].to_string();
+    expect(
+        &shown,
+        &(shown.contains("error 202"), shown.contains("no error"), refused > 0),
+        &(true, false, true),
+    )?;
+    expect("the refused inserts", &status["refusedInserts"], &json!({"harness": refused}))?;
+    s.everywhere_gives("SELECT count() FROM {db}.events", &(13 - refused).to_string()).await
 }

@@ -38,6 +38,7 @@ struct Equal {
     is_recent: bool,
     rows: u64,
     rows_left_out: u64,
+    rows_expiring: u64,
 }
 
 impl MergedPartitions {
@@ -99,8 +100,14 @@ impl MergedPartitions {
 
     fn accept(&mut self, shown: &Shown, answer: &[Reading], as_of_ms: u64) {
         let own = answer.iter().filter(|it| shown.scope.has(&it.partition));
-        let (rows, rows_left_out) = (own.clone().map(|it| it.rows).sum(), own.map(|it| it.left_out).sum());
-        let equal = Equal { shown: shown.clone(), as_of_ms, is_recent: true, rows, rows_left_out };
+        let equal = Equal {
+            shown: shown.clone(),
+            as_of_ms,
+            is_recent: true,
+            rows: own.clone().map(|it| it.rows).sum(),
+            rows_left_out: own.clone().map(|it| it.left_out).sum(),
+            rows_expiring: own.map(|it| it.expiring).sum(),
+        };
         self.equal.insert(shown.scope.clone(), equal);
     }
 
@@ -155,6 +162,7 @@ impl MergedPartitions {
             let arrived = now.candidate_rows.saturating_sub(equal.shown.candidate_rows).div_ceil(shares);
             compared.rows += equal.rows;
             compared.rows_left_out += equal.rows_left_out + arrived;
+            compared.rows_expiring += equal.rows_expiring;
         }
     }
 

@@ -167,7 +167,9 @@ impl Totals {
         for &at in self.0.keys() {
             let rows = |first_hour: u64| self.of_sources(step, at, first_hour).unwrap_or_default().rows;
             compared.rows += rows(step.first_hour());
-            compared.rows_left_out += rows(0) - rows(step.first_hour());
+            let expiring = rows(0) - rows(step.first_hour());
+            compared.rows_left_out += expiring;
+            compared.rows_expiring += expiring;
             let uncompared = step.method.each().filter(|it| it.has_uncompared_source());
             let tables = uncompared.filter_map(|it| step.copiers[at].server.named(&it.mapping.old.name));
             compared.rows_left_out += tables.map(|it| it.parts.rows()).sum::<u64>();

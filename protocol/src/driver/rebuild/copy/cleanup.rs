@@ -11,7 +11,7 @@ use crate::driver::rebuild::stop::{Step, Stop, waits};
 use crate::observation::parts::Parts;
 use crate::observation::rebuild::Both;
 use crate::rebuild::changes;
-use crate::rebuild::changes::{Replay, is_candidate_intact};
+use crate::rebuild::changes::{Partitions, Replay, is_candidate_intact, may_miss_expired_rows};
 use crate::rebuild::method::Method;
 use crate::rebuild::tails::Tails;
 use crate::record::rebuild::{Group, Rebuild, Stage};
@@ -52,6 +52,7 @@ fn is_clean(group: &Group, method: &Method, copier: &Copier<'_>) -> bool {
         && group.sliced.is_none()
         && changes::mixed(group, method, old).is_empty()
         && (method.only_compares || changes::changed(group, old, None, 0).is_empty())
+        && !may_miss_expired_rows(group, method, copier.tables.old.parts.last_mutation)
 }
 
 impl Cleaner {
@@ -97,6 +98,10 @@ impl Cleaner {
             if is_done {
                 group.copied.iter_mut().for_each(|(id, watermark)| watermark.accept(old, id));
                 group.accept_candidate(new);
+                if !method.criteria.target_expiry.is_empty() {
+                    group.followed_mutation =
+                        group.followed_mutation.max(copiers[at].tables.old.parts.last_mutation);
+                }
                 self.agreed.insert(at, old.clone());
             } else {
                 group.proved.get_or_insert_default().is_deleting = true;
@@ -125,7 +130,8 @@ impl Cleaner {
         let (reader, Copier { server, tables, source }) = (round.reader(at), &round.copiers[at]);
         let group = &mut round.run.record.groups[at];
         let mut changed = changes::changed(group, source, self.agreed.get(&at), server.now_seconds());
-        if changed.is_empty() || reader.method.only_compares {
+        let misses_rows = may_miss_expired_rows(group, reader.method, tables.old.parts.last_mutation);
+        if (changed.is_empty() && !misses_rows) || reader.method.only_compares {
             return Ok(None);
         }
         let finished = reader.port.finished_mutations(&server.uuid, &tables.old.name).await?;
@@ -143,15 +149,27 @@ impl Cleaner {
                 Err(_) => {}
             }
         }
-        let mutations = changes::mutations_since(group, &changed, &finished);
-        let cause = if mutations.iter().any(|it| it.deletes().is_some()) {
+        let is_unrepeated = misses_rows && condition.is_none();
+        if changed.is_empty() && !is_unrepeated {
+            return Ok(condition);
+        }
+        let mutations = changes::mutations_since(group, reader.method, &changed, &finished);
+        let has_deleted = mutations.iter().any(|it| it.deletes().is_some());
+        let is_mutated = |id: &String| source.mutations.get(id) > Some(&group.watermark(id).mutation);
+        let cause = if has_deleted {
             "a DELETE that the candidate cannot repeat"
-        } else if changed.iter().any(|id| source.mutations.get(id) > Some(&group.watermark(id).mutation)) {
+        } else if is_unrepeated || changed.iter().any(is_mutated) {
             "an UPDATE or another mutation"
         } else {
             "a part that was dropped, attached or replaced"
         };
         let linked = round.run.record.linked(at);
+        let criteria = &reader.method.criteria;
+        // If the candidate's own TTL will delete those rows, only a DELETE is worth the copy of their partitions.
+        if !criteria.target_expiry.is_empty() && (criteria.outlives_target || (has_deleted && is_unrepeated))
+        {
+            changed.extend(with_expired_rows(round, linked.clone()).await?);
+        }
         self.correct(round.run, linked, cause, |groups| changes::void(groups, reader.method, &changed))?;
         Ok(condition)
     }
@@ -190,6 +208,23 @@ impl Cleaner {
         }
         Ok(())
     }
+}
+
+/// The partitions in which the candidates of these groups may have rows that the target's TTL has deleted.
+async fn with_expired_rows(
+    round: &mut Round<'_, '_, impl RebuildPort>,
+    groups: Range<usize>,
+) -> Step<Partitions> {
+    let mut partitions = Partitions::new();
+    for at in groups.clone() {
+        let question = Question::Outlived { now_seconds: round.copiers[at].server.now_seconds() };
+        partitions.extend(ask(round, at, question).await?.into_iter().map(|it| it.partition));
+    }
+    if !partitions.is_empty() && round.method.old_partition.is_none() {
+        let copied = round.run.record.groups[groups].iter().flat_map(|it| it.copied.keys());
+        return Ok(copied.cloned().collect());
+    }
+    Ok(partitions)
 }
 
 fn outside_of_a_pause(record: &Rebuild) -> Result<(), Finding> {

@@ -12,6 +12,7 @@ use crate::driver::rebuild::port::{Change, Effort, Question, RebuildPort, Tally}
 use crate::driver::rebuild::reader::Reader;
 use crate::driver::rebuild::stop::{Step, Stop};
 use crate::observation::parts::Parts;
+use crate::observation::rebuild::Both;
 use crate::rebuild::changes::{is_candidate_intact, set_checkpoint};
 use crate::rebuild::chunk::{Chunk, Ranges, Size, scaled};
 use crate::rebuild::method::Method;
@@ -19,11 +20,15 @@ use crate::record::rebuild::{Group, Rebuild, Sum};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
+use crate::types::text::printable;
 use futures_util::future::{join, join_all};
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// The rebuild fails when the chunks that differed in a row weigh this much.
 const MISMATCHES_MAX: u32 = 40;
+/// A message names the columns that differ up to this length.
+const COLUMNS_BYTES_MAX: usize = 1_000;
 
 /// One row has the checksum. A backfill has further rows for its ledger, and a chunk that is not checked has none.
 type Checksum = Result<Vec<Tally>, Failure>;
@@ -150,7 +155,8 @@ async fn prove(
             // The next round counts the loss of a later slice.
             Verdict::Overtaken => lost_slices += u32::from(batch.begins_slices(groups)),
             Verdict::Different { weight } if round.pace.mismatches + weight >= MISMATCHES_MAX => {
-                return Err(Stop::Fail(batch.difference(round.method, &after)));
+                let columns = differing_columns(round, &batch, &after).await;
+                return Err(Stop::Fail(batch.difference(round.method, &after, &columns)));
             }
             Verdict::Different { weight } => mismatch = mismatch.max(weight),
         }
@@ -162,6 +168,29 @@ async fn prove(
     }
     round.pace.mismatches = if mismatch > 0 { round.pace.mismatches + mismatch } else { 0 };
     Ok(bytes)
+}
+
+/// Reads both checksums again, for each column alone. It names no column if a query fails.
+async fn differing_columns(
+    round: &Round<'_, '_, impl RebuildPort>,
+    batch: &Batch<'_>,
+    after: &[Copier<'_>],
+) -> Vec<String> {
+    let read = batch.transfers.iter().map(|it| (it.group, Question::SourceByColumn(it.chunk.clone())));
+    let unproved = |at: usize| round.run.record.groups[at].unproved(after[at].parts().new);
+    let stored = batch.groups.clone().map(|at| (at, Question::LandedByColumn(unproved(at))));
+    let mut differences: BTreeMap<String, u64> = BTreeMap::new();
+    for (at, question) in Vec::from_iter(read.chain(stored)) {
+        let is_source = matches!(question, Question::SourceByColumn(_));
+        let Ok(answer) = round.reader(at).read(question, round.pace.effort(None)).await else {
+            return Vec::new();
+        };
+        for Tally { partition: column, hash, .. } in answer {
+            let difference = differences.entry(column).or_default();
+            *difference = difference.wrapping_add(if is_source { hash } else { hash.wrapping_neg() });
+        }
+    }
+    differences.into_iter().filter(|(_, difference)| *difference != 0).map(|(column, _)| column).collect()
 }
 
 /// Y-12: fails the backfill if a merge would wrap a sum. The new parts have not merged yet, and the older sums have passed this check.
@@ -295,19 +324,24 @@ impl<'a> Batch<'a> {
         }
     }
 
-    fn difference(&self, method: &Method, after: &[Copier<'_>]) -> Finding {
-        let likeliest = if method.feed.is_some() {
-            "the view's query may give other rows each time, as a JOIN with a changing table does"
-        } else if method.variant.crosses_shards() {
-            "the weights or the shards may have changed during the rebalance"
+    fn difference(&self, method: &Method, after: &[Copier<'_>], columns: &[String]) -> Finding {
+        let Both { old: read, new: stored } =
+            Both { old: &self.read, new: &self.stored }.map(|it| total(it).rows);
+        let what = if read == stored && !columns.is_empty() {
+            format!(" in {}", printable(&columns.join(", "), COLUMNS_BYTES_MAX))
         } else {
-            "if the target has an added column with a default such as now(), run MATERIALIZE COLUMN first"
+            String::new()
+        };
+        let likeliest = if method.feed.is_some() {
+            "the view's query may give other rows each time, as a JOIN with a changing table does; otherwise "
+        } else if method.variant.crosses_shards() {
+            "the weights or the shards may have changed during the rebalance; otherwise "
+        } else {
+            ""
         };
         let message = format!(
-            "the candidate has other values than the target on {}, also after a second copy ({} rows read, {} stored): {likeliest}; otherwise look for a lossy codec, or a writer to the candidate",
+            "the candidate has other values than the target{what} on {}, also after a second copy ({read} rows read, {stored} stored): {likeliest}look for a lossy codec, or a writer to the candidate",
             after[self.transfers[0].group].server.label,
-            total(&self.read).rows,
-            total(&self.stored).rows,
         );
         Rule::Y5.blocks(ErrorCode::RowCountMismatch, message)
     }

@@ -22,7 +22,7 @@ use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::rule::Rule;
-use crate::types::server_error::{QueryError, SYNTAX_ERROR};
+use crate::types::server_error::{ACCESS_DENIED, QueryError, SYNTAX_ERROR};
 use std::collections::BTreeSet;
 
 /// The pause copies a remainder for each.
@@ -244,9 +244,10 @@ pub(super) fn unusable(view: &TableName, server: &Server, error: QueryError) -> 
     if error.is_transient() {
         return failed("a query", &server.label, error);
     }
-    let why = format!(
-        "its query fails on {} with {error}; the rebuildUser needs SELECT or dictGet on all that it reads, and it may use no PREWHERE or virtual column",
-        server.label
-    );
-    refused(view, why)
+    let hint = if error == QueryError::Code(ACCESS_DENIED) {
+        "the rebuildUser needs SELECT or dictGet on all that it reads"
+    } else {
+        "it must run over a subquery of its source, so it may use no PREWHERE or virtual column"
+    };
+    refused(view, format!("its query fails on {} with {error}; {hint}", server.label))
 }

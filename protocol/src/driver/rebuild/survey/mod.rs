@@ -2,6 +2,7 @@
 
 mod backfill;
 mod definition;
+mod expiry;
 mod history;
 mod neighbours;
 mod rebalance;
@@ -32,6 +33,7 @@ use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::rule::Rule;
+use expiry::KeptRows;
 use futures_util::future::join_all;
 use scene::Scene;
 use std::collections::{BTreeMap, BTreeSet};
@@ -45,7 +47,8 @@ const SURVEY_EVERY_MS: u64 = 60_000;
 /// What one survey leaves to the next, and to the rounds in between.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Surveyor {
-    pub(super) logs: SurveyedLogs,
+    logs: SurveyedLogs,
+    kept_rows: KeptRows,
     last: Option<Surveyed>,
 }
 
@@ -78,6 +81,8 @@ pub(super) struct Survey {
     has_buffer: bool,
     /// Each Kafka table, with the tables whose pause it meets first.
     pub(super) consumers: BTreeMap<TableName, Vec<TableName>>,
+    /// The refreshable views between whose refreshes the pause must fit.
+    pub(super) refreshing: Vec<TableName>,
     /// The workload that is closed for the pause.
     pub(super) workload: Option<String>,
     /// It stands against a pause, but not against the copy.
@@ -110,12 +115,15 @@ pub(super) async fn first_survey(
     surveyor: &mut Surveyor,
     view: &mut View,
 ) -> Result<Survey, Finding> {
-    let found = survey(port, request, &mut surveyor.logs, view).await?;
+    let found = survey(port, request, surveyor, view).await?;
     view.rows_left = found.rows;
     view.bytes_left = view.bytes;
     let pairs = Pair::all(&request.names, &found.snapshot)?;
     trial::check_candidate(&pairs)?;
     request.variant.backfill().map_or(Ok(()), |kept| check_kept(kept, &pairs))?;
+    for pair in Pair::first_of_groups(&pairs) {
+        trial::check_stored_values(&Reader { port, method: &found.method, server: pair.server }).await?;
+    }
     let readers =
         Vec::from_iter(pairs.iter().map(|it| Reader { port, method: &found.method, server: it.server }));
     let trials = Vec::from_iter(readers.iter().map(|reader| trial::try_everything(reader, request)));
@@ -128,9 +136,10 @@ pub(super) async fn first_survey(
 pub(super) async fn survey(
     port: &impl RebuildPort,
     request: &Request,
-    logs: &mut SurveyedLogs,
+    surveyor: &mut Surveyor,
     view: &mut View,
 ) -> Result<Survey, Finding> {
+    let Surveyor { logs, kept_rows, .. } = surveyor;
     // A backfill reports all that refuses it in one message.
     let mut refusals = Vec::new();
     let scene = read_scene(port, request, &mut refusals).await?;
@@ -177,7 +186,7 @@ pub(super) async fn survey(
             .push("test build: only the comparison notices that copied rows have changed".to_owned());
         described.filtered.retain(|table| method.each().all(|it| it.mapping.old.name != *table));
     }
-    view.warnings = Vec::from_iter(writers.warning(request));
+    view.warnings = writers.warnings(request);
     view.warnings.extend(method.warnings.iter().cloned().chain(of_distributed).chain(too_large_to_drop));
 
     let partitions_max = if variant.links_groups() { PARTITIONS_MAX / 2 } else { PARTITIONS_MAX };
@@ -186,12 +195,14 @@ pub(super) async fn survey(
     let feeders = or_refusal(writers.inflow.feeders(&request.databases), &mut refusals);
     let unpausable = or_refusal(writers.check(&scene), &mut refusals);
     let loses_history = or_refusal(history::check(&scene, logs, &writers, &method).await, &mut refusals);
+    refusals.extend(kept_rows.check(port, request, &method, &copiers).await.err());
     refuse(&Reader { port, method: &method, server: first.server }, refusals).await?;
     Ok(Survey {
         method,
         feeders,
         has_buffer: writers.inflow.has_buffer(),
         consumers: writers.inflow.consumers(),
+        refreshing: writers.refreshing.clone(),
         workload: writers.workload.map(str::to_owned),
         unpausable: unpausable.or(loses_history),
         snapshot: scene.snapshot,

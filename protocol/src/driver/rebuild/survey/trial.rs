@@ -14,10 +14,12 @@ use crate::rebuild::mapping::invalid_expression;
 use crate::rebuild::method::Method;
 use crate::rebuild::{backfill, rebalance};
 use crate::record::rebuild::Variant;
+use crate::sql::parse::TableName;
+use crate::sql::quoting::identifier;
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::rule::Rule;
-use crate::types::server_error::QueryError;
+use crate::types::server_error::{QueryError, SYNTAX_ERROR};
 
 pub(super) fn check_candidate(pairs: &[Pair<'_>]) -> Result<(), Finding> {
     if let Some((server, new)) = pairs.iter().map(Pair::candidate).find(|(_, new)| new.parts.rows() > 0) {
@@ -35,6 +37,41 @@ pub(super) fn check_candidate(pairs: &[Pair<'_>]) -> Result<(), Finding> {
         return Err(Rule::Y1.blocks(ErrorCode::CandidateInvalid, message));
     }
     Ok(())
+}
+
+/// A part that is older than a column computes its default at each read. With a default such as `now()`, no two reads agree.
+pub(super) async fn check_stored_values(reader: &Reader<'_, impl RebuildPort>) -> Result<(), Finding> {
+    for method in reader.method.each() {
+        let (table, mut columns) = (&method.mapping.old.name, method.copied_columns());
+        columns.retain(|it| !backfill::doubtful_functions(&it.default).is_empty());
+        if columns.is_empty() {
+            continue;
+        }
+        let names = Vec::from_iter(columns.iter().map(|it| it.name.as_str()));
+        let unstored = reader.port.unstored_columns(&reader.server.uuid, table, &names).await?;
+        for column in columns.into_iter().filter(|it| unstored.contains(&it.name)) {
+            for function in backfill::doubtful_functions(&column.default) {
+                match reader.try_function(&function).await {
+                    Err(NOT_DETERMINISTIC) => return Err(unmaterialized(table, &column.name, &function)),
+                    // This is a keyword, or a function with a syntax of its own.
+                    Ok(()) | Err(QueryError::Code(SYNTAX_ERROR)) => {}
+                    Err(error) => return Err(reader.refused(error)),
+                }
+            }
+        }
+    }
+    Ok(())
+}
+
+fn unmaterialized(table: &TableName, column: &str, function: &str) -> Finding {
+    let message = format!(
+        "target: some parts do not store column {column}, so {function}() gives it another value at each read; \
+         run this on every shard: ALTER TABLE {}.{} MATERIALIZE COLUMN {}",
+        identifier(&table.database),
+        identifier(&table.table),
+        identifier(column)
+    );
+    Rule::Y1.blocks(ErrorCode::TargetInvalid, message)
 }
 
 pub(super) async fn try_everything(

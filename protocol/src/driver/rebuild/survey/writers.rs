@@ -7,13 +7,19 @@ use crate::driver::rebuild::port::RebuildPort;
 use crate::driver::rebuild::query_log::SurveyedLogs;
 use crate::driver::rebuild::request::Request;
 use crate::rebuild::mapping::Mapping;
-use crate::rebuild::writers::{Effect, Inflow, Profile, Writer, fires_view, unaccepted};
+use crate::rebuild::refresh;
+use crate::rebuild::workload::Workload;
+use crate::rebuild::writers::{
+    Effect, Inflow, Profile, Waiting, Writer, fires_view, lines, on_refreshable, unaccepted,
+};
 use crate::sql::parse::TableName;
 use crate::types::finding::Finding;
 use std::collections::BTreeSet;
 
 const SET_UP: &str = "From ClickHouse 25.8, this writer can wait for the switch instead, without that risk. The platform team turns that on with holdWriters: see docs/guides/waiting-writers.md.";
 const JOIN: &str = "Put this writer into the workload of holdWriters, so that it waits for the switch. Its inserts outside the workload count for an hour.";
+/// The status has room for 16 warnings of all kinds.
+const DOUBTS_MAX: usize = 4;
 
 pub(super) struct Writers<'a> {
     pub(super) inflow: Inflow<'a>,
@@ -21,6 +27,10 @@ pub(super) struct Writers<'a> {
     pub(super) logged: Option<Vec<Writer>>,
     /// The clients in this workload wait for the switch.
     pub(super) workload: Option<&'a str>,
+    /// The refreshable views between whose refreshes the pause must fit.
+    pub(super) refreshing: Vec<TableName>,
+    /// These are warnings about clients that the new columns may harm.
+    doubts: BTreeSet<String>,
     on_clients: BTreeSet<Effect>,
     /// These are the effects on the writers inside ClickHouse: Kafka, Distributed and Buffer tables, and views.
     on_tables: BTreeSet<Effect>,
@@ -35,23 +45,35 @@ impl<'a> Writers<'a> {
         mapping: Option<&Mapping>,
     ) -> Result<Self, Finding> {
         let workload = scene.request.workload.as_deref().filter(|_| can_hold(scene));
+        let mut waiting = None;
         if let Some(name) = workload {
-            scene.port.schedulers().await?.iter().find_map(|it| it.objection(name)).map_or(Ok(()), Err)?;
+            let schedulers = scene.port.schedulers().await?;
+            schedulers.iter().find_map(|it| it.objection(name)).map_or(Ok(()), Err)?;
+            let slots =
+                schedulers.iter().map(|it| it.workload(name).and_then(Workload::slots).unwrap_or(u64::MAX));
+            waiting = Some(Waiting { workload: name, slots: slots.max().unwrap_or(u64::MAX) });
         }
         let is_sharded = Pair::first_of_groups(&scene.pairs()?).len() > 1;
         let inflow = Inflow::new(scene.inlets.clone(), &scene.snapshot, is_sharded);
         let tables = scene.inlets.tables().cloned().collect();
         let logged = logs.writers(scene.port, tables, scene.snapshot.taken_ms() / 1_000).await?;
         let mut on_tables = inflow.on_consumers(profiles);
+        let mut doubts = BTreeSet::new();
         if let Some(mapping) = mapping {
             on_tables.extend(inflow.on_forwarders(logged.as_deref().unwrap_or_default(), mapping));
+            doubts = inflow.doubts(logged.as_deref().unwrap_or_default(), mapping);
         }
-        let on_clients = inflow.on_clients(logged.as_deref(), mapping, workload);
-        Ok(Self { inflow, logged, workload, on_clients, on_tables })
+        let refreshing = refreshable_views(scene, &mut on_tables).await?;
+        let on_clients = inflow.on_clients(logged.as_deref(), mapping, waiting);
+        Ok(Self { inflow, logged, workload, refreshing, doubts, on_clients, on_tables })
+    }
+
+    pub(super) fn warnings(&self, request: &Request) -> Vec<String> {
+        self.of_holding(request).into_iter().chain(self.doubts.iter().take(DOUBTS_MAX).cloned()).collect()
     }
 
     /// What the preview says of `holdWriters`.
-    pub(super) fn warning(&self, request: &Request) -> Option<String> {
+    fn of_holding(&self, request: &Request) -> Option<String> {
         let name = request.workload.as_ref()?;
         Some(match self.workload {
             Some(_) => format!(
@@ -65,7 +87,7 @@ impl<'a> Writers<'a> {
 
     /// The writers with a risk come first.
     pub(super) fn texts(&self) -> Vec<String> {
-        (&self.on_clients | &self.on_tables).into_iter().rev().map(|it| it.text).collect()
+        lines(&self.on_clients | &self.on_tables)
     }
 
     /// The time zones of the inserts that fire this view.
@@ -90,6 +112,27 @@ impl<'a> Writers<'a> {
             .or(unpausable.clone().filter(|_| !request.manual));
         against.map_or(Ok(unpausable), Err)
     }
+}
+
+/// Adds an effect for each refreshable view, and gives those that leave time for a pause.
+async fn refreshable_views(
+    scene: &Scene<'_, impl RebuildPort>,
+    effects: &mut BTreeSet<Effect>,
+) -> Result<Vec<TableName>, Finding> {
+    let periods = refresh::periods(&scene.inlets, &scene.activity);
+    if periods.is_empty() {
+        return Ok(Vec::new());
+    }
+    let states = scene.port.refreshes(&Vec::from_iter(periods.keys().cloned())).await?;
+    let mut views = Vec::new();
+    for (view, period_seconds) in periods {
+        let leaves_time = refresh::leaves_time(&view, period_seconds, &states, scene.request.max_pause_ms);
+        effects.insert(on_refreshable(&view, leaves_time));
+        if leaves_time {
+            views.push(view);
+        }
+    }
+    Ok(views)
 }
 
 /// Y-17: the queued results of a view are sent in the pause, and would wait in the closed workload of their writer.

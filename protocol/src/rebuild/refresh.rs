@@ -1,0 +1,110 @@
+//! Y-9: refreshable views that write to the target. A refresh that the pause refuses is lost, so the pause must fit between two.
+
+use crate::admission::activity::{ActivityAnswer, Inlets};
+use crate::sql::lexer::{Token, lex};
+use crate::sql::parse::TableName;
+use std::collections::BTreeMap;
+
+/// `maxPauseSeconds` ends with the dispatch. This is the time for the EXCHANGE and for lifting the pause.
+const MARGIN_SECONDS: u64 = 20;
+/// The shortest length of each unit of a schedule.
+const UNITS: [(&str, u64); 7] = [
+    ("SECOND", 1),
+    ("MINUTE", 60),
+    ("HOUR", 3_600),
+    ("DAY", 86_400),
+    ("WEEK", 7 * 86_400),
+    ("MONTH", 28 * 86_400),
+    ("YEAR", 365 * 86_400),
+];
+
+/// A row of `system.view_refreshes`.
+#[derive(Debug, Clone, PartialEq, Eq, serde::Deserialize)]
+#[non_exhaustive]
+pub struct Refresh {
+    database: String,
+    view: String,
+    status: String,
+    seconds_to_next: u64,
+}
+
+impl Refresh {
+    fn is_stopped(&self) -> bool {
+        self.status == "Disabled"
+    }
+}
+
+/// The refreshable views among the inlets, each with the seconds between its refreshes. These are 0 if the schedule is unknown.
+pub(crate) fn periods(inlets: &Inlets, activity: &ActivityAnswer) -> BTreeMap<TableName, u64> {
+    let forwarders = activity.members.iter().flat_map(|it| &it.forwarders).filter(|it| inlets.has(&it.name));
+    forwarders.filter_map(|it| Some((it.name.clone(), period(&it.clause)?))).collect()
+}
+
+fn period(create: &str) -> Option<u64> {
+    let tokens = lex(create);
+    // The first six tokens end with the view's name, and EVERY or AFTER follows this keyword.
+    let [keyword, _, schedule @ ..] = tokens.get(6..)? else { return None };
+    let length = |pair: &[Token]| {
+        let [Token::Word(count), unit] = pair else { return None };
+        let (_, seconds) = UNITS.into_iter().find(|(name, _)| unit.is_word(name))?;
+        Some(count.parse::<u64>().ok()?.saturating_mul(seconds))
+    };
+    keyword.is_word("REFRESH").then(|| schedule.chunks(2).map_while(length).fold(0, u64::saturating_add))
+}
+
+fn pause_seconds(max_pause_ms: u64) -> u64 {
+    max_pause_ms / 1_000 + MARGIN_SECONDS
+}
+
+fn states_of<'a>(view: &TableName, all: &'a [Refresh]) -> Vec<&'a Refresh> {
+    all.iter().filter(|it| it.database == view.database && it.view == view.table).collect()
+}
+
+/// Whether the view often leaves enough time for a pause, or is stopped on every server.
+pub(crate) fn leaves_time(view: &TableName, period_seconds: u64, all: &[Refresh], max_pause_ms: u64) -> bool {
+    let states = states_of(view, all);
+    !states.is_empty()
+        && (period_seconds >= 2 * pause_seconds(max_pause_ms) || states.iter().all(|it| it.is_stopped()))
+}
+
+/// One of these views whose refresh could meet a pause that begins now.
+pub(crate) fn due<'a>(views: &'a [TableName], all: &[Refresh], max_pause_ms: u64) -> Option<&'a TableName> {
+    let rests = |it: &&Refresh| {
+        it.is_stopped() || (it.status == "Scheduled" && it.seconds_to_next > pause_seconds(max_pause_ms))
+    };
+    views.iter().find(|view| !states_of(view, all).iter().all(rests))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // proves: Y-9
+    #[test]
+    fn the_period_is_read_without_its_offset() {
+        for (clauses, seconds) in [
+            ("REFRESH EVERY 1 DAY OFFSET 2 HOUR APPEND TO d.t", Some(86_400)),
+            ("REFRESH AFTER 1 MINUTE 30 SECOND TO d.t", Some(90)),
+            ("REFRESH DEPENDS ON d.other APPEND TO d.t", Some(0)),
+            ("TO d.refresh", None),
+        ] {
+            assert_eq!(period(&format!("CREATE MATERIALIZED VIEW d.v {clauses}")), seconds, "{clauses}");
+        }
+    }
+
+    // proves: Y-9
+    #[test]
+    fn no_pause_begins_during_a_refresh_or_just_before_it() {
+        let views = [TableName { database: "d".into(), table: "v".into() }];
+        for (status, seconds_to_next, is_due) in [
+            ("Scheduled", 31, false),
+            ("Scheduled", 30, true),
+            ("Running", 900, true),
+            ("Disabled", 0, false),
+        ] {
+            let state =
+                Refresh { database: "d".into(), view: "v".into(), status: status.into(), seconds_to_next };
+            assert_eq!(due(&views, &[state], 10_000).is_some(), is_due, "{status}, {seconds_to_next}");
+        }
+    }
+}

@@ -1,0 +1,53 @@
+//! Y-3, Y-15: the SQL for the rows that a TTL deletes.
+
+use crate::clickhouse::sql::table;
+use publication_protocol::unstable::rebuild::{Expiry, Method};
+
+/// The condition for the rows that a rule ever deletes. A deadline of 0 means never, and a DateTime ends in 2106.
+pub(super) fn applies(Expiry { at, condition }: &Expiry) -> String {
+    format!("toDateTime({at}) > toDateTime(0) AND toYear({at}) < 2106 AND ({condition})")
+}
+
+/// With `toDateTime64`, the server also skips parts and granules if the deadline is a Date.
+fn has_ended(rule: &Expiry, at_seconds: u64) -> String {
+    format!("toDateTime64({}, 0) <= toDateTime64({at_seconds}, 0) AND {}", rule.at, applies(rule))
+}
+
+fn any_has_ended(rules: &[Expiry], at_seconds: u64) -> String {
+    Vec::from_iter(rules.iter().map(|it| has_ended(it, at_seconds)).chain(["0".to_owned()])).join(" OR ")
+}
+
+pub(super) fn has_expired(rules: &[Expiry], at_seconds: u64) -> String {
+    format!("ifNull({}, 0)", any_has_ended(rules, at_seconds))
+}
+
+/// A row's first deadline under these rules, or else this time.
+fn deadline(rules: &[Expiry], latest_seconds: u64) -> String {
+    let each = rules.iter().map(|rule| {
+        format!("ifNull(if({}, toUInt64(toDateTime({})), NULL), {latest_seconds}), ", applies(rule), rule.at)
+    });
+    format!("least({}{latest_seconds})", String::from_iter(each))
+}
+
+/// The answer to `Question::Expired`.
+pub(super) fn expired(method: &Method, by_seconds: u64) -> String {
+    let rules = &method.criteria.own_expiry;
+    let (old, new) = (deadline(&rules.old, by_seconds), deadline(&rules.new, by_seconds));
+    format!(
+        "SELECT CAST(_part, 'String') AS __partition, __rows, CAST(__first, 'UInt64') AS __hash FROM \
+         (SELECT _part, count() AS __rows, min({old}) AS __first FROM {} WHERE ({}) AND ({}) AND {new} >= {old} GROUP BY _part)",
+        table(&method.mapping.old.name),
+        any_has_ended(&rules.old, by_seconds),
+        any_has_ended(&rules.new, by_seconds),
+    )
+}
+
+/// The answer to `Question::Outlived`.
+pub(super) fn outlived(method: &Method, now_seconds: u64) -> String {
+    format!(
+        "SELECT DISTINCT CAST({}, 'String') AS __partition, toUInt64(1) AS __rows, toUInt64(0) AS __hash FROM {} WHERE {}",
+        method.old_partition.as_deref().unwrap_or("''"),
+        table(&method.mapping.new.name),
+        any_has_ended(&method.criteria.target_expiry, now_seconds),
+    )
+}

@@ -1,0 +1,151 @@
+//! Y-8, Y-9, Y-12: what a rebuild reads of `system.query_log`.
+
+use super::{among, policies};
+use crate::clickhouse::sql::activity::{HEAD, called};
+use crate::clickhouse::sql::{Inner, Sql, literal, preflight};
+use publication_protocol::sqltext::TableName;
+use publication_protocol::unstable::rebuild::Mark;
+use publication_protocol::unstable::server_error::{
+    QUERY_SLOT_ACQUISITION_TIMEOUT, SERVER_OVERLOADED, TABLE_UUID_MISMATCH, TOO_MANY_PARTS,
+    TOO_MANY_SIMULTANEOUS_QUERIES,
+};
+
+/// Y-12: a logged statement that changes one of those policies, or takes a role away while they exist. A role that applies
+/// only for a while, or is missing for a while, needs such a statement.
+pub(in crate::clickhouse) fn changes_of_policies(all: &[TableName], since_ms: u64) -> Inner {
+    const OF_A_POLICY: &str = r"(?i)^\s*(CREATE|ALTER|DROP)\s*(ROW\s*)?POLICY";
+    const OF_A_ROLE: &str = r"(?i)^\s*(REVOKE|DROP\s*ROLE|SET\s*DEFAULT|ALTER\s*USER)|^\s*(GRANT|CREATE\s*(ROLE|USER)).*\bREPLACE\b";
+    let names = Vec::from_iter(all.iter().map(|it| it.table.as_str()).chain(["*"]).map(mentions));
+    Inner(format!(
+        "SELECT query_kind FROM system.query_log WHERE {} AND query_kind NOT IN ('Select', 'Insert') \
+         AND (match({HEAD}, {}) AND ({} OR 'Merge' IN (SELECT engine FROM system.tables WHERE {})) \
+         OR match({HEAD}, {}) AND 1 IN (SELECT 1 FROM ({}))) LIMIT 1",
+        since(since_ms),
+        literal(OF_A_POLICY),
+        names.join(" OR "),
+        among("name", all),
+        literal(OF_A_ROLE),
+        policies(all).0,
+    ))
+}
+
+pub(in crate::clickhouse) fn has_query_log() -> Inner {
+    Inner("SELECT name FROM system.tables WHERE database = 'system' AND name = 'query_log'".to_owned())
+}
+
+/// The table stays when the log is turned off. If it is on, it has at least the operator's own queries. A row policy may show
+/// only those, and then the log counts as off too.
+pub(in crate::clickhouse) fn logs_queries(since_ms: u64) -> Inner {
+    let Inner(filtered) = preflight::filtered("'query_log'");
+    Inner(format!(
+        "SELECT query_kind FROM system.query_log WHERE {} AND 'query_log' NOT IN ({filtered}) LIMIT 1",
+        since(since_ms)
+    ))
+}
+
+/// Each further log would take a tenth of a second.
+pub(in crate::clickhouse) fn flush_query_log() -> Sql {
+    Sql("SYSTEM FLUSH LOGS query_log".to_owned())
+}
+
+pub(in crate::clickhouse) fn flush_all_logs() -> Sql {
+    Sql("SYSTEM FLUSH LOGS".to_owned())
+}
+
+/// Whether a logged query may name this table. A name with a quote is escaped in the text.
+fn mentions(table: &str) -> String {
+    format!("position(query, {}) > 0", literal(table.split(['`', '"', '\\']).next().unwrap_or_default()))
+}
+
+/// The rows of the query log from this time on. Its primary key lets the server skip the others.
+fn since(ms: u64) -> String {
+    let time = format!("toDateTime({})", ms / 1_000);
+    format!(
+        "event_date >= toDate({time}) - 1 AND event_time >= {time} AND toUnixTimestamp64Milli(event_time_microseconds) >= {ms}"
+    )
+}
+
+/// Y-8. A statement that has failed counts too, because it may only have timed out. The candidate's name begins with the target's.
+pub(in crate::clickhouse) fn hidden_changes(target: &str, since_ms: u64) -> Inner {
+    const VERBS: &str = r"(?i)\b((?:DROP|DETACH|ATTACH)\s*PART(?:ITION)?|TO\s*TABLE|KILL\s*MUTATION|^\s*TRUNCATE|^\s*RESTORE|DEDUPLICATE|^\s*(?:CREATE|ALTER)\s*(?:ROW\s*)?POLICY|RESET SETTING enable_block_number_column)\b";
+    Inner(format!(
+        "SELECT place, head, verb, ids FROM (SELECT DISTINCT toValidUTF8(current_database) AS place, toValidUTF8(substring({HEAD}, 1, 1024)) AS head, \
+         replaceRegexpOne(upper(arrayJoin(extractAll({HEAD}, {}))), {}, {}) AS verb, extractAll(query, {}) AS ids FROM system.query_log WHERE {} \
+         AND (query_kind = 'KillQuery' OR (query_kind IN ('Alter', 'Drop', 'Restore', 'Optimize', 'Create') AND {})))",
+        literal(VERBS),
+        literal(r"\s*(PART|TABLE|MUTATION)|.*(POLICY)"),
+        literal(r" \1\2"),
+        literal(r"'([0-9a-z-]+)_[0-9]+_[0-9]+_[0-9_]+'"),
+        since(since_ms),
+        mentions(target),
+    ))
+}
+
+/// Y-9: the inserts of this time whose text has one of these names, without their values. The flush of an asynchronous insert
+/// has no user, although newer servers log one.
+pub(in crate::clickhouse) fn writers(
+    tables: &[TableName],
+    from_seconds: u64,
+    until_seconds: Option<u64>,
+) -> Inner {
+    let on = |setting: &str| format!("Settings['{setting}'] IN ('1', 'true')");
+    let off = |setting: &str| format!("Settings['{setting}'] IN ('0', 'false')");
+    // The whole column list is needed, but nothing of what follows it in ever new variants.
+    let up_to_rows = format!(
+        "replaceRegexpOne({HEAD}, {}, {})",
+        literal(r"(?is)(\s(?:SELECT\s+[^\s,)]|VALUES\s*\(\s*\?)).*"),
+        literal(r"\1")
+    );
+    let until = until_seconds.map(|it| format!(" AND event_time < toDateTime({it})"));
+    let in_the_time = since(from_seconds * 1_000) + &until.unwrap_or_default();
+    let names: Vec<String> = tables.iter().map(|name| mentions(&name.table)).collect();
+    Inner(format!(
+        "SELECT (('', who, place, head, called), toBool(unwaited), toBool(ignores), toBool(queues), toBool(is_strict), zone, workload, toBool(is_limited), toBool(breaks), \
+         toBool(times_out), queries_max, client, toBool(is_driver)), (first, last) \
+         FROM (SELECT min(toUnixTimestamp64Milli(event_time_microseconds) AS at_ms) AS first, max(at_ms) AS last, if(query_kind = 'AsyncInsertFlush', '', toValidUTF8(user)) AS who, \
+         toValidUTF8(current_database) AS place, toValidUTF8(substring({up_to_rows}, 1, 32768)) AS head, {} AS called, \
+         toUInt8({} AND ({} OR query_kind = 'AsyncInsertFlush')) AS unwaited, toUInt8({}) AS ignores, \
+         toUInt8({} AND NOT {} AND NOT {}) AS queues, toUInt8({}) AS is_strict, toValidUTF8(toString(Settings['workload'])) AS workload, \
+         toUInt8(Settings['max_execution_time'] NOT IN ('', '0')) AS is_limited, \
+         toUInt8(is_limited AND Settings['timeout_overflow_mode'] = 'break') AS breaks, \
+         toUInt8(Settings['workload_admission_timeout_ms'] NOT IN ('', '0')) AS times_out, \
+         arrayMin(arrayFilter(it -> it > 0, [toUInt64OrZero(Settings['max_concurrent_queries_for_user']), \
+         toUInt64OrZero(Settings['max_concurrent_queries_for_all_users'])])) AS queries_max, \
+         toValidUTF8(substring(trimBoth(extract(if(interface = 1, client_name, http_user_agent), '^[^(]*')), 1, 200)) AS client, \
+         toUInt8(interface = 1 AND client_name != 'ClickHouse client') AS is_driver, \
+         ifNull(nullIf(toString(Settings['session_timezone']), ''), serverTimezone()) AS zone FROM system.query_log WHERE {in_the_time} AND is_initial_query \
+         AND query_kind IN ('Insert', 'AsyncInsertFlush') AND ({} OR (breaks AND workload != '')) \
+         GROUP BY who, place, head, called, unwaited, ignores, queues, is_strict, zone, workload, is_limited, breaks, times_out, queries_max, client, is_driver \
+         ORDER BY unwaited DESC, breaks DESC, ignores DESC, queues, workload LIMIT 2000)",
+        called(),
+        off("wait_for_async_insert"),
+        on("async_insert"),
+        on("materialized_views_ignore_errors"),
+        off("prefer_localhost_replica"),
+        on("distributed_foreground_insert"),
+        on("insert_distributed_sync"),
+        off("input_format_skip_unknown_fields"),
+        names.join(" OR "),
+    ))
+}
+
+/// Y-9. A client that waits for an asynchronous insert has its own row beside that of the flush.
+pub(in crate::clickhouse) fn refused_inserts(since_ms: u64, workload: Option<&str>) -> Inner {
+    let after_waiting = workload.map(|name| {
+        format!(
+            " OR (exception_code IN ({TOO_MANY_SIMULTANEOUS_QUERIES}, {SERVER_OVERLOADED}, {QUERY_SLOT_ACQUISITION_TIMEOUT}) AND Settings['workload'] = {})",
+            literal(name)
+        )
+    });
+    Inner(format!(
+        "SELECT ('', toValidUTF8(user) AS who, toValidUTF8(current_database) AS place, toValidUTF8(substring({HEAD}, 1, 512)) AS head, \
+         {} AS called), count() FROM system.query_log \
+         WHERE {} AND is_initial_query \
+         AND (query_kind = 'Insert' OR Settings['wait_for_async_insert'] IN ('0', 'false')) \
+         AND (exception_code = {TABLE_UUID_MISMATCH} OR (exception_code = {TOO_MANY_PARTS} AND position(exception, '{}') > 0){}) GROUP BY who, place, head, called",
+        called(),
+        since(since_ms),
+        Mark::Pause.setting(),
+        after_waiting.unwrap_or_default(),
+    ))
+}
