@@ -27,8 +27,8 @@ mod status_size_tests;
 mod upkeep;
 mod verdict;
 
-#[doc(hidden)]
 pub(crate) use rebuild::last_paused;
+#[doc(hidden)]
 pub use rebuild::standalone::StandaloneRebuild;
 
 use crate::api::{ExtendedCluster, ExtendedPublication, ExtendedSet, ExtendedVerdict, PublicationApproval};
