@@ -194,8 +194,8 @@ pub enum Question {
     SourceByColumn(Chunk),
     /// Y-5: the same for `Landed`.
     LandedByColumn(Ranges),
-    /// Y-15: a row for each part of the target that has rows which the TTLs of both tables delete by this time, the new ones
-    /// no sooner. It has the part's name in place of a partition, and their first deadline in the target in place of a hash.
+    /// Y-15: a row for each part of the target that has rows which the TTLs of both tables delete by this time.
+    /// It has the part's name in place of a partition, and their first deadline in the target in place of a hash.
     Expired { by_seconds: u64 },
     /// Y-3: a row for each partition of the target of which the candidate has rows that the target's TTL may have deleted.
     Outlived { now_seconds: u64 },

@@ -32,10 +32,10 @@ fn deadline(rules: &[Expiry], latest_seconds: u64) -> String {
 /// The answer to `Question::Expired`.
 pub(super) fn expired(method: &Method, by_seconds: u64) -> String {
     let rules = &method.criteria.own_expiry;
-    let (old, new) = (deadline(&rules.old, by_seconds), deadline(&rules.new, by_seconds));
+    let old = deadline(&rules.old, by_seconds);
     format!(
         "SELECT CAST(_part, 'String') AS __partition, __rows, CAST(__first, 'UInt64') AS __hash FROM \
-         (SELECT _part, count() AS __rows, min({old}) AS __first FROM {} WHERE ({}) AND ({}) AND {new} >= {old} GROUP BY _part)",
+         (SELECT _part, count() AS __rows, min({old}) AS __first FROM {} WHERE ({}) AND ({}) GROUP BY _part)",
         table(&method.mapping.old.name),
         any_has_ended(&rules.old, by_seconds),
         any_has_ended(&rules.new, by_seconds),
