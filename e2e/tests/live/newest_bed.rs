@@ -171,7 +171,10 @@ impl Bed {
         let log =
             |shard| std::fs::read_to_string(in_process::home(self.work.path(), shard).join("engine.log"));
         let logs = String::from_iter((0..self.env.proxies.len()).map(|shard| log(shard).unwrap()));
-        let is_expected = |line: &str| LACKING.iter().chain(expected).any(|error| line.contains(error));
+        // The operator asks whether the query log exists only after a read of it has failed.
+        let no_log = in_process::is_lts().then_some(&"identifier 'system.query_log'");
+        let is_expected =
+            |line: &str| LACKING.iter().chain(no_log).chain(expected).any(|error| line.contains(error));
         logs.lines()
             .filter(|line| line.starts_with("REFUSED") && !is_expected(line))
             .map(str::to_owned)

@@ -3,6 +3,7 @@
 use super::in_process::is_lts;
 use super::newest_bed::{Bed, SHOP};
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, Publication};
+use publication_e2e::proxy::Overlay;
 use serde_json::{Value, json};
 
 const REMEDY: &str = "GRANT SHOW COLUMNS ON *.* TO <user>";
@@ -81,4 +82,22 @@ async fn a_dependent_that_is_not_loaded_yet_is_seen() {
     let error = blocked(&bed, candidate(&bed, 2).await).await;
     assert!(error["message"].as_str().unwrap().contains("other.everything also reads"), "{error}");
     assert_eq!(bed.sql("SELECT id FROM shop.orders").await, "1");
+}
+
+/// 26.11 accepts a KeeperMap table in `information_schema`, where `init` asks whether the server has a prefix for them.
+#[tokio::test(flavor = "multi_thread")]
+async fn init_creates_no_table_before_its_confirmation() {
+    let bed = Bed::start("probe", &[]).await;
+    // This engine uses its Keeper, but lacks the system table by which `init` recognizes one.
+    let keeper =
+        Overlay::system("tables").copy("database = 'system' AND name = 'one'", &[("name", "'zookeeper'")]);
+    bed.env.proxies[0].overlay(Some(keeper));
+    let url = bed.env.proxies[0].url();
+    let place = ["--clickhouse-cluster", "main", "--database", SHOP, "--name", "second", "-n", PLATFORM];
+    let (code, said) =
+        bed.run(&[&["init", "--apply", "--url", &url, "--no-retrying-proxy"][..], &place].concat()).await;
+    assert_ne!(code, Some(0), "{said}");
+    assert!(bed.env.records().iter().any(|it| it.statement.text.contains("publication_probe")), "{said}");
+    assert!(!said.contains("keeper_map_path_prefix"), "{said}");
+    assert_eq!(bed.sql("EXISTS TABLE information_schema.publication_probe").await, "0");
 }

@@ -15,7 +15,8 @@ use publication_e2e::Result;
 pub const CASES: &[Case] = &[
     case("rebuild_resumes_after_each_kind_of_kill", 2, |s| {
         Box::pin(interrupted::resumes(s, &[Victim::Statement, Victim::Server, Victim::Operator]))
-    }),
+    })
+    .long(),
     case("rebuild_resumes_after_killed_statements", 2, |s| {
         Box::pin(interrupted::resumes(s, &[Victim::Statement; 10]))
     })
