@@ -51,7 +51,8 @@ pub async fn every_kind(s: &mut Stage) -> Result<()> {
     ];
     let (clients, writers) = (Clients::start(s).await?, writers(s, &ways).await?);
     let shown = slow_switch(s, json!({})).await?["writers"].to_string();
-    expect(&format!("waiting writers in {shown}"), &shown.matches("waits during the switch").count(), &6)?;
+    // Each of the five tables has a line, and so has each Python client.
+    expect(&format!("waiting writers in {shown}"), &shown.matches("waits during the switch").count(), &7)?;
     more_switches(s).await?;
     clients.undisturbed(s, &["events", "seen"]).await?;
     undisturbed(s, writers, &["events", "seen"]).await
