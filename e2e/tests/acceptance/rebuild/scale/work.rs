@@ -85,7 +85,8 @@ async fn wide_table(s: &Stage, threads: u32) -> Result<Work> {
     let keys = "ORDER BY (id, account) SETTINGS index_granularity = 128";
     trial.create(Table { columns, keys, ..OLD }, Table { columns, ..NEW }).await?;
     let values: String = (0..100).map(|n| format!(", if(account = {n}, NULL, hex(id + {n}))")).collect();
-    let rows = format!("SELECT *{values} FROM ({})", rows(100_000));
+    // These rows fit into one block of the INSERT. Whether two blocks are in memory together would be a matter of chance.
+    let rows = format!("SELECT *{values} FROM ({})", rows(70_000));
     load(&trial, &rows).await?;
     trial.start(json!({})).await?;
     succeeds_with(&trial, &rows).await?;
