@@ -33,8 +33,9 @@ pub mod rebuild {
         Order, QUERY_PREFIX, Question, Reading, RebuildPort, Reply, Statement, Tally, Writes,
     };
     pub use crate::driver::rebuild::{Memory, Readiness, Report, Request, View, Wish, pass, plan, turn_key};
+    pub use crate::observation::mutation::Mutation;
     pub use crate::observation::parts::{Ends, Part, Parts};
-    pub use crate::observation::rebuild::{Both, Mutation, Server, SnapshotRequest, Table, TableSnapshot};
+    pub use crate::observation::rebuild::{Both, Server, SnapshotRequest, Table, TableSnapshot};
     pub use crate::rebuild::Risk;
     pub use crate::rebuild::aggregates::NarrowSum;
     pub use crate::rebuild::backfill::Feed;

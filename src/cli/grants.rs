@@ -322,6 +322,11 @@ fn for_copy_and_pause(
         ),
         reason("INSERT", Rule::Y2, "it fills the candidate"),
         reason("ALTER DELETE", Rule::Y3, "it deletes the candidate's rows that have to be copied again"),
+        reason(
+            "ALTER UPDATE",
+            Rule::Y3,
+            "it repeats a lightweight DELETE without rewriting the candidate's parts",
+        ),
     ];
     let pauses = [
         reason("ALTER SETTINGS", Rule::Y4, "a rebuild pauses inserts with a table setting"),

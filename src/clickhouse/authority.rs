@@ -17,6 +17,9 @@ use rand::TryRngCore as _;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+/// ClickHouse's default `max_query_size`.
+const DEFAULT_QUERY_BYTES_MAX: usize = 256 << 10;
+
 /// The KeeperMap facade behind a connection.
 #[derive(Debug, Clone)]
 pub struct Authority {
@@ -100,7 +103,12 @@ pub(super) async fn mutate(
     let Some(endpoint) = connection.endpoint_of(server).await else { return unsent };
     let Some(query_id) = query_id() else { return unsent };
     let limit = connection.timeouts().mutation;
-    let (sent, _) = connection.one_shot(endpoint, statement, settings::mutation(query_id), limit, None).await;
+    let mut settings = settings::mutation(query_id);
+    // Only the record of a rebuild can exceed the default.
+    if statement.text().len() >= DEFAULT_QUERY_BYTES_MAX {
+        settings.push(("max_query_size", (statement.text().len() + 1).to_string()));
+    }
+    let (sent, _) = connection.one_shot(endpoint, statement, settings, limit, None).await;
     MutationAnswer { outcome: outcome(mutation, sent.answer), transport_calls: sent.calls }
 }
 

@@ -25,6 +25,8 @@ use std::collections::BTreeSet;
 const PAUSE_SECONDS: u64 = 10;
 /// With this annotation, tests show that the comparison is enough by itself. The binary that ships ignores it.
 const ONLY_COMPARISON: &str = "clickhouse.dpone.dev/test-only-comparison";
+/// With this one, a table of a million rows is treated like one of a billion. The binary that ships ignores it too.
+const SMALL_THRESHOLDS: &str = "clickhouse.dpone.dev/test-small-thresholds";
 
 pub(crate) fn cluster_of(object: &TableRebuild) -> ObjectRef<ExtendedCluster> {
     let reference = &object.spec.cluster_ref;
@@ -128,6 +130,11 @@ pub(crate) fn request(
         max_chunk_rows: spec.max_chunk_rows.and_then(|it| it.try_into().ok()),
         manual: spec.cutover == Some(Cutover::Manual),
         only_compares: cfg!(debug_assertions) && object.annotations().contains_key(ONLY_COMPARISON),
+        threshold_halvings: if cfg!(debug_assertions) && object.annotations().contains_key(SMALL_THRESHOLDS) {
+            10
+        } else {
+            0
+        },
         variant: variant(spec),
     })
 }
@@ -217,6 +224,7 @@ pub(crate) fn from_record(record: &Rebuild, root: RootId, wish: Wish) -> Request
         max_chunk_rows: None,
         manual: true,
         only_compares: false,
+        threshold_halvings: 0,
         variant: Variant::Plain,
     }
 }

@@ -6,6 +6,7 @@ pub(crate) mod failure;
 pub mod generation;
 pub mod inventory;
 pub(crate) mod members;
+pub(crate) mod mutation;
 pub(crate) mod no_generation;
 pub(crate) mod others;
 pub(crate) mod partitions;

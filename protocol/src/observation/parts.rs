@@ -66,6 +66,11 @@ impl Part {
         RowsId { min_block: self.min_block, max_block: self.max_block, rows: self.rows }
     }
 
+    /// The block of its last mutation, which is the fifth field of its name, or else its first block.
+    pub(crate) fn data_version(&self) -> u64 {
+        self.name.split('_').nth(4).and_then(|it| it.parse().ok()).unwrap_or(self.min_block)
+    }
+
     /// Whether it has blocks both below this one and from it on.
     pub(crate) fn spans(&self, block: u64) -> bool {
         self.min_block < block && block <= self.max_block
@@ -126,6 +131,27 @@ impl Parts {
 
     pub(crate) fn has_part_across(&self, id: &str, block: u64) -> bool {
         self.of(id).iter().any(|part| part.spans(block))
+    }
+
+    /// Whether a merge has joined blocks from both sides of one of these ends.
+    pub(crate) fn has_part_across_any(&self, ends: &Ends) -> bool {
+        ends.iter().any(|(id, end)| self.has_part_across(id, *end))
+    }
+
+    /// The blocks of each partition from these on.
+    pub(crate) fn blocks_from(&self, starts: &Ends) -> BTreeMap<String, Range<u64>> {
+        let ranges =
+            self.ends.iter().map(|(id, end)| (id.clone(), starts.get(id).copied().unwrap_or(0)..*end));
+        ranges.filter(|(_, range)| !range.is_empty()).collect()
+    }
+
+    /// The first block of a partition's newest parts, as far as they have at most so many bytes together.
+    pub(crate) fn newest_within(&self, id: &str, mut bytes: u64) -> Option<u64> {
+        let fitting = self.of(id).iter().rev().map_while(|part| {
+            bytes = bytes.checked_sub(part.bytes)?;
+            Some(part.min_block)
+        });
+        fitting.last()
     }
 
     /// Counts the rows of the parts that begin below this block.

@@ -2,7 +2,7 @@
 #![allow(missing_docs)]
 
 use super::failure::ReadFailure;
-use super::parts::{Ends, Parts};
+use super::parts::Parts;
 use super::unread::read_failures;
 use crate::sql::marks::{Mark, settings};
 use crate::sql::parse::{TableName, Token, fingerprint, render, split_list, table_elements, tokenize};
@@ -152,30 +152,6 @@ pub struct Table {
     /// One of the partitions from which a user has detached parts, if the request asks for them.
     pub detached_partition: Option<String>,
     pub parts: Parts,
-}
-
-/// A row of `system.mutations`. Its command may have row values.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
-pub struct Mutation {
-    pub command: String,
-    /// It applies below these blocks. A table that is not replicated has one for all partitions, under an empty id.
-    /// Newer servers leave out the partitions whose rows cannot match.
-    pub blocks: Ends,
-    /// What it has raised `Parts::last_mutation` to.
-    pub number: u64,
-}
-
-impl Mutation {
-    pub(crate) fn block(&self, id: &str) -> Option<u64> {
-        self.blocks.get(id).or(self.blocks.get("")).copied()
-    }
-
-    /// The condition, if it is a DELETE over all partitions.
-    pub(crate) fn deletes(&self) -> Option<&str> {
-        let inside = self.command.strip_prefix('(').and_then(|rest| rest.strip_suffix(')'));
-        let command = inside.unwrap_or(&self.command);
-        command.strip_prefix("DELETE WHERE ").or(command.strip_prefix("UPDATE _row_exists = 0 WHERE "))
-    }
 }
 
 impl Table {

@@ -172,6 +172,9 @@ impl Chunk {
                 after.rows -= part.rows - offsets.end;
                 group.sliced = (offsets.end < part.rows).then_some(sliced);
             }
+            if let Some(bulk) = &mut group.bulk {
+                bulk.watermarks.entry(id.clone()).or_insert(before);
+            }
             group.copied.insert(id.clone(), after);
         }
     }

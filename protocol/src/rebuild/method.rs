@@ -178,15 +178,32 @@ impl Method {
             && matches!(self.old_partition.as_deref(), Some("_partition_id" | "'all'"))
     }
 
-    /// The criteria of each view, and its own unless it is a backfill that keeps no partition.
-    pub(crate) fn criteria_in_use(&self) -> impl Iterator<Item = &Criteria> {
-        let copies_rows = |it: &&Self| it.variant.backfill().is_none_or(|it| !it.history.kept.is_empty());
-        self.each().filter(copies_rows).map(|it| &it.criteria)
+    /// Like [`Self::each`], but without a backfill's own method if that keeps no partition.
+    pub(crate) fn each_in_use(&self) -> impl Iterator<Item = &Self> {
+        self.each().filter(|it| it.variant.backfill().is_none_or(|it| !it.history.kept.is_empty()))
+    }
+
+    /// Whether each scan relates only rows that are in one partition of the target.
+    pub fn scans_each_partition_alone(&self) -> bool {
+        let old = &self.mapping.old;
+        let stays = |scan: &Scan| match scan {
+            Scan::Hidden { .. } | Scan::Joined { .. } | Scan::Tied { .. } | Scan::Overflows { .. } => true,
+            Scan::Split { key, .. } | Scan::Uncancelled { key, .. } | Scan::Reordered { key, .. } => {
+                let key = Vec::from_iter(key.iter().map(|it| it.old.clone()));
+                old.partition_key.iter().all(|element| old.follows_from(element, &key))
+            }
+            Scan::Unchained { .. } | Scan::Unordered { .. } => false,
+        };
+        // A row of the candidate has no old partition if rows of several can merge.
+        self.old_partition.is_some()
+            && self.variant.keeps_rows_in_place()
+            && self.feed.is_none()
+            && self.scans.iter().all(stays)
     }
 
     /// Whether the comparison can miss a lost row.
     pub(crate) fn needs_the_log(&self) -> bool {
-        self.criteria_in_use().any(|it| it.needs_the_log)
+        self.each_in_use().any(|it| it.criteria.needs_the_log)
     }
 
     /// The number under which a query reads this server's rows. It is 0 unless the query crosses shards.

@@ -3,6 +3,7 @@
 
 pub(crate) mod aggregates;
 pub(crate) mod backfill;
+pub(crate) mod bulk;
 pub(crate) mod changes;
 pub(crate) mod chunk;
 pub(crate) mod criteria;
@@ -16,6 +17,7 @@ pub(crate) mod method;
 pub(crate) mod rebalance;
 pub(crate) mod redesign;
 pub(crate) mod refresh;
+pub(crate) mod replay;
 pub(crate) mod side;
 pub(crate) mod sources;
 pub(crate) mod storage;

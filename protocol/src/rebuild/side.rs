@@ -105,6 +105,8 @@ pub struct Side {
     pub(super) expiry: Vec<Expiry>,
     /// A merge may remove tombstones.
     pub(super) cleans_up: bool,
+    /// A lightweight DELETE would fail, or drop the projections of the parts that it changes.
+    pub(crate) forbids_masks: bool,
 }
 
 impl Side {
@@ -126,7 +128,9 @@ impl Side {
         }
         let changes = "changes values over time, so no two tables can be compared; remove that TTL with ALTER TABLE until the rebuild has ended";
         let has = |tokens: &[Token], word: &str| tokens.contains(&Token::Word(word.into()));
-        if has(&table_elements(&table.create_query).unwrap_or_default(), "TTL") {
+        let (elements, settings) =
+            (table_elements(&table.create_query).unwrap_or_default(), settings(&table.engine_full));
+        if has(&elements, "TTL") {
             return Err(refused(&format!("a column's TTL {changes}")));
         }
         let engine = tokenize(&table.engine_full).unwrap_or_default();
@@ -157,7 +161,9 @@ impl Side {
             sorting_key: key_elements(&structure.sorting_key),
             partition_key: key_elements(&structure.partition_key),
             expiry: expiry.collect(),
-            cleans_up: settings(&table.engine_full).keys().any(|name| name.contains("merge_with_cleanup")),
+            cleans_up: settings.keys().any(|name| name.contains("merge_with_cleanup")),
+            forbids_masks: has(&elements, "PROJECTION")
+                && settings.get("lightweight_mutation_projection_mode").is_none_or(|it| it != "'rebuild'"),
         })
     }
 

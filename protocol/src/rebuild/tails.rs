@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 
 /// A partition counts as written to for this long after its last insert.
 const WRITTEN_MS: u64 = 60_000;
-/// Of all tails together, at first.
-const BYTES: u64 = 16 << 20;
+/// At first, so much of all tails together is left for the pause.
+pub(crate) const BYTES: u64 = 16 << 20;
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Tails {
@@ -29,21 +29,17 @@ impl Tails {
         self.written_ms.retain(|_, at_ms| now_ms < *at_ms + WRITTEN_MS);
     }
 
-    /// The first block of a partition that is left for the pause.
-    pub(crate) fn start(&self, source: &Parts, id: &str, unit: Unit) -> Option<u64> {
-        let mut room = match unit {
+    /// The first block of a partition that is left for the pause. At first, all that is left has up to `bytes`.
+    pub(crate) fn start(&self, source: &Parts, id: &str, unit: Unit, bytes: u64) -> Option<u64> {
+        let room = match unit {
             _ if !self.written_ms.contains_key(id) => return None,
             Unit::Block => return None,
             Unit::Part => {
-                (BYTES / self.written_ms.len() as u64).saturating_mul(4_u64.saturating_pow(self.overruns))
+                (bytes / self.written_ms.len() as u64).saturating_mul(4_u64.saturating_pow(self.overruns))
             }
             Unit::Partition => u64::MAX,
         };
-        let fitting = source.of(id).iter().rev().map_while(|part| {
-            room = room.checked_sub(part.bytes)?;
-            Some(part.min_block)
-        });
-        fitting.last()
+        source.newest_within(id, room)
     }
 }
 
@@ -63,8 +59,8 @@ mod tests {
             table.add(Part { bytes: BYTES, ..part.clone() }, 0);
             table.add(Part { min_block: 1, max_block, bytes: 7, ..part }, 1);
             tails.watch(&table, now_ms);
-            let starts =
-                [Unit::Block, Unit::Part, Unit::Partition].map(|unit| tails.start(&table, "all", unit));
+            let starts = [Unit::Block, Unit::Part, Unit::Partition]
+                .map(|unit| tails.start(&table, "all", unit, BYTES));
             assert_eq!(starts, [None, is_left.then_some(1), is_left.then_some(0)], "at {now_ms} ms");
         }
     }

@@ -35,6 +35,8 @@ pub const RECORD_BYTES_MAX: usize = 65_536;
 /// C-9: the size limit of a record in format 2. The statement that writes it must fit ClickHouse's default
 /// `max_query_size` of 256 KiB.
 pub const RECORD_V2_BYTES_MAX: usize = 224 * 1024;
+/// Y-2: the size limit of a rebuild's record. ZooKeeper takes a request of up to 1 MB.
+pub(crate) const REBUILD_RECORD_BYTES_MAX: usize = 900_000;
 /// replaced generations that a target can retain.
 pub const RETAINED_MAX: usize = 4;
 /// how long a retained table keeps the candidate name of a rollback that is not known to be running.

@@ -5,7 +5,7 @@ use super::run::{Run, STEPS};
 use super::table::{CORRECTED, REPLICAS, Table};
 use super::task::{SOURCE, Task};
 use crate::support::build::OLD;
-use publication_protocol::unstable::rebuild::Stage;
+use publication_protocol::unstable::rebuild::{Ending, Stage};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// With a TTL: once the record is in this stage, drops the last part but one and merges its neighbours. Gives what the runs have met.
@@ -76,4 +76,23 @@ pub fn delete_from_the_source(task: Task, stage: Stage) -> BTreeSet<&'static str
     });
     run.oracle.deleted.insert(id);
     run.calm().unwrap()
+}
+
+/// Each time the copy has caught up, sends a DELETE that cannot be repeated, and restarts the operator. Gives how the rebuild has ended within so many times.
+pub fn keep_mutating(times: usize, is_manual: bool) -> Option<Ending> {
+    let mut run = Run::new(Task::Rebuild, 0);
+    run.objects = Objects::new(20_000, None);
+    run.objects.is_manual = is_manual;
+    let reach = |run: &mut Run, stage| {
+        (0..10 * STEPS).find(|_| run.step().unwrap() || run.is_in(&[stage, Stage::Ended])).unwrap();
+    };
+    for _ in 0..times {
+        reach(&mut run, Stage::Proved);
+        run.ports.with(|_, servers| {
+            servers.tables.on(OLD, 0).delete("id IN (SELECT 0 WHERE 0)".into(), [].into())
+        });
+        run.restart_the_operator();
+        reach(&mut run, Stage::Copying);
+    }
+    run.stored().unwrap().ending
 }

@@ -105,3 +105,11 @@ fn a_late_hold_on_merges_passes_the_audit() {
     });
     assert!(met.contains("switched"));
 }
+
+// proves: Y-3
+#[test]
+fn setbacks_add_up_over_restarts_unless_the_rebuild_waits_for_a_person() {
+    let why = changes::keep_mutating(30, false).and_then(|it| it.finding()).unwrap();
+    assert!(why.message.contains("did not catch up in 10 tries"), "{why:?}");
+    assert_eq!(changes::keep_mutating(15, true), None);
+}

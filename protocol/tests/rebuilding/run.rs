@@ -109,7 +109,11 @@ impl Run {
             Some(Box::new(Faults(ChaCha8Rng::from_rng(&mut self.rng), one_in)));
     }
 
-    fn stored(&self) -> Option<Rebuild> {
+    pub fn restart_the_operator(&mut self) {
+        self.operators[0] = Operator::default();
+    }
+
+    pub fn stored(&self) -> Option<Rebuild> {
         self.ports
             .with(|world, _| world.history(&key()).last().map(|found| Rebuild::decode(&found.row).unwrap()))
     }
@@ -167,7 +171,7 @@ impl Run {
         // A pause is short, and it is where the most can go wrong.
         let one_in = if self.is_in(&[Stage::Paused, Stage::Sealed]) { 4_000 } else { 40_000 };
         match self.rng.random_range(0..one_in) {
-            0..2 => self.operators[0] = Operator::default(),
+            0..2 => self.restart_the_operator(),
             // It hangs, and another takes over.
             2..4 => {
                 self.operators[0].hangs_until_ms = until_ms;
@@ -355,7 +359,7 @@ pub fn crash_at_each_step(task: Task, every: usize) {
     on_every_core(steps.div_ceil(every) as u64, |point| {
         let (mut run, step) = (Run::new(task, 0), point as usize * every);
         (0..step).for_each(|_| _ = run.step().unwrap());
-        run.operators[0] = Operator::default();
+        run.restart_the_operator();
         let reached = run.calm().unwrap_or_else(|why| panic!("{task:?}, killed at step {step}: {why}"));
         assert!(reached.contains("switched"), "{task:?}, killed at step {step}: {reached:?}");
     });

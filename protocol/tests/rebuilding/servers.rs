@@ -87,7 +87,11 @@ impl Servers {
                 let copy = self.begin_copy(world, at, method, &in_its_source(method, chunk))?;
                 self.copies.insert(order.query_id.clone(), copy);
             }
-            Statement::Rows { method, change: Change::Delete(deletion), until_seconds } => {
+            Statement::Rows {
+                method,
+                change: Change::Delete(deletion) | Change::Mask(deletion),
+                until_seconds,
+            } => {
                 let table = self.tables.on(number_of(world, at, &method.mapping.new.name)?, at);
                 let ids = table.committed.deleted_by(deletion).into_iter().filter(|_| in_time(until_seconds));
                 table.delete("0".to_owned(), ids.collect());

@@ -157,7 +157,7 @@ impl Replica {
                 self.finished.push(Mutation {
                     command: format!("DELETE WHERE {condition}"),
                     blocks,
-                    number: 0,
+                    ..Mutation::default()
                 });
                 for part in self.parts.iter_mut().filter(|it| it.blocks.1 < versions[it.partition]) {
                     part.mutation = versions[part.partition];

@@ -24,7 +24,6 @@ use super::transport::Endpoint;
 use super::transport::connection::Connection;
 use crate::clickhouse::transport::ask::From;
 use futures::future::{join_all, try_join_all};
-use futures::try_join;
 use members::{Depth, answers};
 use publication_protocol::activity::ActivityAnswer;
 use publication_protocol::admission::checks::{ContentAnswer, ContentAsk};
@@ -39,6 +38,7 @@ use publication_protocol::ports::{
     AuthorityRead, Catalog, MemberAnswer, MembersAnswer, MembersAsk, ReadFailure, Scope,
 };
 use publication_protocol::preflight::{PreflightAnswer, PreflightAsk};
+use publication_protocol::unstable::rebuild::Mark;
 use publication_protocol::unstable::rebuild::{SnapshotRequest, TableSnapshot};
 use publication_protocol::unstable::{Creations, RetainedSizes};
 use std::collections::BTreeSet;
@@ -133,8 +133,8 @@ impl MemberCatalog {
         let from = From::Cluster(endpoint, &ask.cluster);
         let health_of = ask.health_of.as_deref().unwrap_or_default();
         let look = sql::look(&ask.cluster, &ask.database, &members::names(ask), health_of);
-        let looks = from.rows::<LookRow>(&self.connection, &look);
-        let (looks, counts) = try_join!(looks, self.count(from, ask))?;
+        let looks = from.rows::<LookRow>(&self.connection, &look).await?;
+        let counts = self.count(from, ask, &looks).await?;
         answers(&self.connection, ask, looks, &counts)
     }
 
@@ -146,16 +146,28 @@ impl MemberCatalog {
         depth: Depth,
     ) -> Result<MemberAnswer, ReadFailure> {
         let (server, look) = members::look(&self.connection, endpoint, ask, depth).await?;
-        let counts = self.count(From::Server(endpoint, &server), ask).await?;
-        let [member] = <[_; 1]>::try_from(answers(&self.connection, ask, vec![look], &counts)?)
+        let looks = vec![look];
+        let counts = self.count(From::Server(endpoint, &server), ask, &looks).await?;
+        let [member] = <[_; 1]>::try_from(answers(&self.connection, ask, looks, &counts)?)
             .map_err(|_| ReadFailure::Malformed)?;
         self.surely_absent(endpoint, &ask.database, &member).await?;
         Ok(member)
     }
 
-    async fn count(&self, from: From<'_>, ask: &MembersAsk) -> Result<Vec<CountRow>, ReadFailure> {
+    async fn count(
+        &self,
+        from: From<'_>,
+        ask: &MembersAsk,
+        looks: &[LookRow],
+    ) -> Result<Vec<CountRow>, ReadFailure> {
         let Some(name) = &ask.count_of else { return Ok(Vec::new()) };
-        match from.rows(&self.connection, &sql::count(&ask.database, name)).await {
+        // After a lightweight DELETE, count() reads the whole table. A rebuild's pause cannot wait for that.
+        let mut tables = looks.iter().flat_map(|look| &look.tables);
+        let is_rebuilt = tables.any(|(_, table, _, _, engine_full, ..)| {
+            table == name && engine_full.contains(&Mark::Hold.text())
+        });
+        let count = if is_rebuilt { sql::count_of_stored_rows } else { sql::count };
+        match from.rows(&self.connection, &count(&ask.database, name)).await {
             // Somebody does not have the table: the identities say who.
             Err(ReadFailure::NoTable) => Ok(Vec::new()),
             other => other,

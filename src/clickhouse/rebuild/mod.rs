@@ -134,7 +134,7 @@ impl Servers<'_> {
         let both = Both { old: &names.target, new: &names.candidate }
             .map(|it| TableName { database: names.database.clone(), table: it.clone() });
         let all = [&[both.old.clone(), both.new.clone()], others].concat();
-        let reads = sql::describe(names, &all, &pinned::NEWER.map(|(name, _)| name));
+        let reads = sql::describe(names, &all, &pinned::newer_names());
         let mut stack = Stack::read(&self.connection, endpoint, &reads).await?;
         let mut found = description::of(&mut stack, &both, others, endpoint)?;
         let policies: Vec<(String, String)> = stack.rows()?;
@@ -256,6 +256,10 @@ impl Servers<'_> {
             Statement::Rows { method, change: Change::Delete(deletion), until_seconds } => {
                 all.extend(pinned::deleting());
                 (user, rows::delete(method, deletion, &order.server, *until_seconds), timeouts.mutation)
+            }
+            Statement::Rows { method, change: Change::Mask(deletion), until_seconds } => {
+                all.extend(pinned::masking(method, &order.server));
+                (user, rows::mask(method, deletion, &order.server, *until_seconds), timeouts.mutation)
             }
             Statement::Create(new) => {
                 creating = match self.settings_to_create(new, &order.server).await.map_err(query_error) {
@@ -553,8 +557,16 @@ impl RebuildPort for Servers<'_> {
         let endpoint = self.connection.endpoint_of(server).await.ok_or(QueryError::NoAnswer)?;
         let mut more = [vec![pinned::WITH_SETTINGS], pinned::newer(method, server)].concat();
         let query = match &query {
-            Comparison::Parts { of_candidate, names, offsets, started_seconds } => {
-                sums::of_parts(method, server, *of_candidate, names, offsets.as_ref(), *started_seconds)
+            Comparison::Parts { of_candidate, names, offsets, started_seconds } => sums::of_parts(
+                method,
+                server,
+                *of_candidate,
+                names,
+                sums::Rows::Visible(offsets.as_ref()),
+                *started_seconds,
+            ),
+            Comparison::Masked { of_candidate, names, started_seconds } => {
+                sums::of_parts(method, server, *of_candidate, names, sums::Rows::Masked, *started_seconds)
             }
             Comparison::Merged(merging) => {
                 more.extend(pinned::MERGING);

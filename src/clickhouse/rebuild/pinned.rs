@@ -40,10 +40,20 @@ pub(super) const NEWER: [(&str, &str); 3] = [
     ("use_query_condition_cache", "0"),
 ];
 
-/// Those of them that this server has.
+/// Only a lightweight DELETE gets this one. It would otherwise be free to write a patch, which no mutation lists.
+const DELETE_MODE: &str = "lightweight_delete_mode";
+
+pub(super) fn newer_names() -> Vec<&'static str> {
+    NEWER.iter().map(|(name, _)| *name).chain([DELETE_MODE]).collect()
+}
+
+fn knows(method: &Method, server: &ServerUuid, setting: &str) -> bool {
+    method.newer_settings.get(server).is_some_and(|its| its.contains(setting))
+}
+
+/// Those of [`NEWER`] that this server has.
 pub(super) fn newer(method: &Method, server: &ServerUuid) -> Vec<(&'static str, &'static str)> {
-    let is_known = |name: &str| method.newer_settings.get(server).is_some_and(|its| its.contains(name));
-    NEWER.into_iter().filter(|(name, _)| is_known(name)).collect()
+    NEWER.into_iter().filter(|(name, _)| knows(method, server, name)).collect()
 }
 
 fn numbers(all: &[(&'static str, u64)]) -> Settings {
@@ -140,6 +150,15 @@ pub(super) fn deleting() -> Settings {
         ("distributed_ddl_task_timeout", 0),
     ];
     [reading(Effort::default()), numbers(&own)].concat()
+}
+
+pub(super) fn masking(method: &Method, server: &ServerUuid) -> Settings {
+    let mut all =
+        [deleting(), numbers(&[("enable_lightweight_delete", 1), ("lightweight_deletes_sync", 0)])].concat();
+    if knows(method, server, DELETE_MODE) {
+        all.push((DELETE_MODE, "alter_update".to_owned()));
+    }
+    all
 }
 
 pub(super) fn describing() -> Settings {

@@ -381,6 +381,15 @@ pub fn count(database: &str, name: &str) -> Inner {
     ))
 }
 
+/// The same without reading a row. It also counts those that a lightweight DELETE hides.
+pub(super) fn count_of_stored_rows(database: &str, name: &str) -> Inner {
+    Inner(format!(
+        "SELECT {SERVER}, toUInt64(ifNull(total_rows, 0)) AS rows FROM system.tables WHERE database = {} AND name = {}",
+        literal(database),
+        literal(name)
+    ))
+}
+
 /// The slot, behind a row that is always there and says who answers: an absent key must be told from no answer. Beside
 /// it, in the same answer, what shows whose facade it is: its binding row and its definition (B-5).
 pub fn slot(control_database: &str, key: &str) -> Sql {

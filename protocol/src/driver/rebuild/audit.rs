@@ -1,6 +1,6 @@
 //! Y-8: whether the old table is still what the comparison has read, on every replica.
 
-use super::compare::{Batch, Comparer};
+use super::compare::{Batch, Comparer, limit};
 use super::failure::refused;
 use super::pair::sync;
 use super::port::{Effort, RebuildPort};
@@ -118,7 +118,11 @@ async fn judge(
         {
             let (sums, reader) =
                 (comparer.totals.parts_of_target(group), Reader { port: run.port, method, server });
-            match sums.read(&reader, table, started_seconds, None, Effort::default()).await {
+            sums.follow(run.port, server, table).await?;
+            match sums
+                .read(&reader, table, started_seconds, limit(run.request, None), Effort::default())
+                .await
+            {
                 Ok(Batch::Last | Batch::More) => {
                     let now = sums.total(&table.parts, contents.first_hour).ok_or(Stop::Later(0, None))?;
                     return Ok(if now == sealed { Verdict::Same } else { Verdict::Changed });

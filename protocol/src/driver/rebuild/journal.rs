@@ -15,7 +15,7 @@ use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::{FenceToken, ServerUuid};
-use crate::types::limits::{DISPATCH_PERMIT_MS_MAX, RECORD_V2_BYTES_MAX};
+use crate::types::limits::{DISPATCH_PERMIT_MS_MAX, REBUILD_RECORD_BYTES_MAX};
 use crate::types::rule::Rule;
 
 /// One server's view of the control table. What it reads is never older than what was read or written there before.
@@ -62,7 +62,7 @@ impl<'a, P: RebuildPort> Journal<'a, P> {
 
     pub(super) async fn write(&mut self, record: &Rebuild) -> Step<()> {
         let payload = serde_json::to_string(record).unwrap_or_default();
-        if payload.len() > RECORD_V2_BYTES_MAX {
+        if payload.len() > REBUILD_RECORD_BYTES_MAX {
             let message = "the rebuild's Keeper record would be too large; the table has too many partitions or replicas";
             return Err(Rule::C9.blocks(ErrorCode::UnsupportedTopology, message).into());
         }

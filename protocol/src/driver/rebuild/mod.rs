@@ -48,7 +48,8 @@
 //! - To *void* a partition is to delete its rows from the candidate and copy them again, mostly because they have changed in
 //!   the source. That is a *setback*.
 //! - A rebuild is *counted* if no merge changes the number of rows in either table.
-//! - A *tail* is the newest parts of a busy partition. They merge all the time, so for some engines they are left for the pause.
+//! - A *tail* is the newest parts of a partition, and the rest is its *bulk*. New rows merge with the tail, so for some engines it is
+//!   copied last, and that of a busy partition in the pause.
 //! - A *mark* is a table setting that the rebuild sets for a while. One keeps block numbers, one holds the candidate's merges, and
 //!   one is the *pause*: the table then refuses inserts. The target gets it, and at last the candidate too. To *lift* the pause is
 //!   to take that mark away. Only one rebuild at a time has the *turn* to pause tables.
@@ -136,7 +137,8 @@ pub async fn pass(port: &impl RebuildPort, request: &Request, memory: &mut Memor
         Ok(report) => report,
         Err(Stop::Later(ms, None)) if memory.view.is_suspended => Report::Again(ms, None),
         Err(Stop::Later(ms, why)) => {
-            Report::Again(ms, why.or(memory.view.copies_again()).or(memory.steps.retrying()))
+            let why = why.or(memory.view.copies_again()).or(memory.steps.retrying());
+            Report::Again(ms, why.or(memory.steps.delay(request, port.now().boot_ms)))
         }
         Err(Stop::Halt) => Report::Halted,
         Err(Stop::Wait(why) | Stop::Fail(why)) => {

@@ -172,7 +172,6 @@ impl<P: RebuildPort> Switch<'_, '_, P> {
     /// Copies what is left. It is true if nothing more has arrived and the tables are equal. Each group of the record then has its seal.
     async fn complete(&mut self, copiers: &[Copier<'_>]) -> Step<bool> {
         let Self { run, copy, comparer, survey, .. } = self;
-        comparer.partitions.forget_voided(&run.record);
         if copy.round(run, &survey.method).await? == RoundEnd::Behind
             || uncommitted(run, copiers).await?.iter().any(|blocks| !blocks.is_empty())
         {

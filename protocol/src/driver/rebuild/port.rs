@@ -4,8 +4,9 @@ use super::view::View;
 use crate::admission::activity::RunningQuery;
 use crate::authority::local::LocalOutcome;
 use crate::driver::ports::{Catalog, ControlTable, Environment};
+use crate::observation::mutation::Mutation;
 use crate::observation::parts::{Ends, Part};
-use crate::observation::rebuild::{Both, Mutation, SnapshotRequest, Table, TableSnapshot};
+use crate::observation::rebuild::{Both, SnapshotRequest, Table, TableSnapshot};
 use crate::rebuild::backfill::losses::Past;
 use crate::rebuild::chunk::{Across, ByShard, Chunk, Ranges};
 use crate::rebuild::identity::Scan;
@@ -234,6 +235,8 @@ pub enum Question {
 pub enum Comparison {
     /// The sums of these parts, or of a slice of one, by partition of the target and by hour of expiry.
     Parts { of_candidate: bool, names: Vec<String>, offsets: Option<Range<u64>>, started_seconds: u64 },
+    /// The same sums for the rows of these parts that a lightweight DELETE hides.
+    Masked { of_candidate: bool, names: Vec<String>, started_seconds: u64 },
     /// A reading for each partition of the target. Its hash is 0 if the merged rows of both tables are equal.
     Merged(Merging),
 }
@@ -276,6 +279,14 @@ pub enum Keys {
     Share { share: u64, shares: u64 },
 }
 
+impl Keys {
+    /// Divides all keys into so many shares. Each query reads all rows, so beyond 8 the shares grow and spill more to disk.
+    pub(super) fn shares(wanted: u64) -> impl Iterator<Item = Self> {
+        let shares = wanted.min(8);
+        (0..shares).map(move |share| Self::Share { share, shares })
+    }
+}
+
 /// A row of an answer.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Tally {
@@ -307,14 +318,22 @@ pub struct Deletion {
     pub blocks: Ranges,
     /// The rows that came from these partitions of the target.
     pub partitions: BTreeSet<String>,
+    /// The rows in `tail_blocks` that came from these partitions of the target.
+    pub tails: BTreeSet<String>,
+    pub tail_blocks: Ranges,
     pub condition: Option<String>,
 }
 
 /// What a statement does to the rows of the candidate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Change {
-    Copy { chunk: Chunk, effort: Effort },
+    Copy {
+        chunk: Chunk,
+        effort: Effort,
+    },
     Delete(Deletion),
+    /// A lightweight DELETE, which rewrites no column.
+    Mask(Deletion),
 }
 
 /// One statement, which a verified write of the rebuild's record has allowed.

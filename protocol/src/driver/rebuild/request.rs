@@ -43,11 +43,18 @@ pub struct Request {
     pub manual: bool,
     /// Only tests set this. Nothing but the comparison then notices that copied rows have changed.
     pub only_compares: bool,
+    /// Only tests set this. The sizes from which a table counts as large are halved so often.
+    pub threshold_halvings: u32,
     /// A backfill has the partitions to keep, and a rebalance its Distributed table.
     pub variant: Variant<BTreeSet<String>, TableName>,
 }
 
 impl Request {
+    /// Gives this number of rows or bytes, unless a test has lowered it.
+    pub(super) fn threshold(&self, size: u64) -> u64 {
+        (size >> self.threshold_halvings).max(1)
+    }
+
     /// Whether a backfill must compare the target with the candidate before it replaces any row.
     pub(super) fn guards_history(&self) -> bool {
         self.variant.runs_views() && !self.accepted.contains(&Risk::LostHistory)

@@ -3,7 +3,7 @@
 use super::closing::Closing;
 use super::compare::Comparer;
 use super::copier::{Copier, VIEW_CHANGED, changed, ends_of_views};
-use super::copy::{CopyState, RoundEnd};
+use super::copy::{CopyState, RoundEnd, correct};
 use super::drain::send_queued_inserts;
 use super::pair::{Pair, check_kept};
 use super::pause;
@@ -12,7 +12,7 @@ use super::port::{Logged, Question, RebuildPort, Tally};
 use super::query_log::{Doubt, Refused, hidden_changes, void_after};
 use super::reader::Reader;
 use super::rehearsal::{Rehearsal, time_the_drain, time_the_seal};
-use super::request::{Readiness, Wish};
+use super::request::{Readiness, Request, Wish};
 use super::run::Run;
 use super::stop::{IDLE_MS, RETRY_MS, Step, Stop, waits, within};
 use super::survey::{Survey, Surveyor, survey};
@@ -20,7 +20,7 @@ use crate::rebuild::changes::void_all;
 use crate::rebuild::chunk::Chunk;
 use crate::rebuild::method::Method;
 use crate::rebuild::refresh;
-use crate::record::rebuild::{Attempts, Rebuild, Stage, Variant};
+use crate::record::rebuild::{Attempts, Rebuild, Setbacks, Stage, Variant};
 use crate::sql::parse::TableName;
 use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
@@ -32,6 +32,8 @@ const ATTEMPTS_MAX: u32 = 6;
 const REHEARSAL_ROUNDS_MAX: u32 = 8;
 /// A pass that begins this soon after the first comparison leaves the next round to the rehearsal.
 const JUST_COMPARED_MS: u64 = 2_000;
+/// A rebuild that has caught up says why it does not switch, once that has lasted so long.
+const SILENT_MS_MAX: u64 = 10_000;
 
 /// What the steps keep between passes.
 #[derive(Debug, Clone, Default)]
@@ -44,6 +46,8 @@ pub(super) struct Steps {
     backoff: Option<Backoff>,
     /// When the first comparison ended, by the monotonic clock.
     compared_ms: Option<u64>,
+    /// Since when the rebuild has been caught up without waiting for a person, by the same clock.
+    due_ms: Option<u64>,
 }
 
 /// The last pause has ended without a switch.
@@ -57,11 +61,13 @@ impl Steps {
     /// Runs one round of the copy, and the switch if it is due. The caller lifts the pause.
     pub(super) async fn advance(&mut self, run: &mut Run<'_, impl RebuildPort>) -> Step<()> {
         self.follow_the_spec(run);
+        let is_due = run.record.stage == Stage::Proved && !run.request.manual;
+        self.due_ms = is_due.then(|| self.due_ms.unwrap_or(run.now_ms()));
         wait_for_admission(run)?;
         let method = self.method(run).await?;
         wait_while_suspended(run)?;
         follow_kept_partitions(run, &method).await?;
-        self.comparer.repair(run, &method, &mut self.copy)?;
+        self.comparer.repair(run, &method)?;
         let has_just_compared = self.has_just_compared(run);
         if !has_just_compared {
             self.catch_up(run, &method).await?;
@@ -75,7 +81,7 @@ impl Steps {
         self.wait_until_a_pause_can_succeed(run)?;
         if !has_just_compared {
             // This may take many passes, which would outdate the survey.
-            self.compare_what_has_changed(run, &method).await?;
+            self.comparer.before_the_pause(run, &method, &mut self.copy).await?;
         }
         let survey = self.survey_for_the_pause(run).await?;
         self.follow_the_log(run, &survey).await?;
@@ -93,13 +99,25 @@ impl Steps {
         Some(Finding { remedy: last.remedy, ..waits(Rule::Y7, message) })
     }
 
+    /// What the status says if nothing else explains why no pause begins.
+    pub(super) fn delay(&self, request: &Request, now_ms: u64) -> Option<Finding> {
+        self.due_ms.filter(|since_ms| now_ms > since_ms + SILENT_MS_MAX)?;
+        let what = if request.readiness != Readiness::Ready {
+            "the checks of its publication"
+        } else if self.comparer.is_running {
+            "the comparison of the parts that have changed; if DELETEs keep changing them, stop those until the switch"
+        } else {
+            "the copy, which follows new rows and DELETEs; if that lasts, raise maxBytesPerSecond, or stop the DELETEs until the switch"
+        };
+        Some(waits(Rule::Y4, format!("the switch waits for {what}")))
+    }
+
     fn follow_the_spec<P>(&mut self, run: &mut Run<'_, P>) {
         let generation = run.request.generation;
         if run.record.attempts.generation != generation {
             run.record.attempts = Attempts { generation, pauses: 0 };
             self.backoff = None;
             self.copy.start_afresh();
-            self.comparer.partitions.outdate();
         }
     }
 
@@ -118,7 +136,7 @@ impl Steps {
     fn has_just_compared(&self, run: &Run<'_, impl RebuildPort>) -> bool {
         run.record.stage == Stage::Proved
             && self.compared_ms.is_some_and(|at_ms| run.now_ms() < at_ms + JUST_COMPARED_MS)
-            && !self.comparer.partitions.is_outdated(run.now_ms())
+            && self.copy.cleaner.doubts.is_empty()
     }
 
     async fn rehearse(&mut self, run: &mut Run<'_, impl RebuildPort>, survey: &Survey) -> Step<()> {
@@ -168,7 +186,6 @@ impl Steps {
         }
         run.record.begin_copy();
         run.view.is_proving = self.comparer.is_running;
-        self.comparer.partitions.forget_voided(&run.record);
         let begun = run.port.now();
         if run.port.is_interrupted() || self.copy.round(run, method).await? == RoundEnd::Behind {
             self.comparer.is_running = false;
@@ -218,53 +235,23 @@ impl Steps {
         Ok(())
     }
 
-    async fn compare_what_has_changed(
-        &mut self,
-        run: &mut Run<'_, impl RebuildPort>,
-        method: &Method,
-    ) -> Step<()> {
-        if self.comparer.partitions.is_outdated(run.now_ms()) {
-            // A busy partition is read whole each time, so that waits until nothing else stands against a pause.
-            self.survey_for_the_pause(run).await?;
-            self.comparer.partitions.begin_again();
-        }
-        self.comparer.before_the_pause(run, method, &mut self.copy).await.map(drop)
-    }
-
     /// Y-8: the audit asks the query logs about all that the pause does not compare. What would fail it can still be repaired here.
     async fn follow_the_log(&mut self, run: &mut Run<'_, impl RebuildPort>, survey: &Survey) -> Step<()> {
-        let (method, copiers) = (&survey.method, Copier::all(&run.record, &survey.snapshot)?);
-        if method.needs_the_log() {
-            let hidden = hidden_changes(
-                run.port,
-                &run.record,
-                &survey.snapshot,
-                run.record.unchecked_since_ms(),
-                Doubt::Copy,
-            )
-            .await?;
-            run.record.compared_ms = Some(survey.snapshot.taken_ms());
-            let Some(Logged { verb, .. }) = hidden.first() else { return Ok(()) };
-            self.copy.cleaner.correct(
-                run,
-                0..copiers.len(),
-                &format!("a statement with {verb}"),
-                |groups| {
-                    for change in &hidden {
-                        void_after(change, groups, method);
-                    }
-                },
-            )?;
-        } else if let Some(since_ms) = self.comparer.relies_on_ms(run, method, &mut self.copy, &copiers)
-            && let Some(Logged { verb, .. }) =
-                hidden_changes(run.port, &run.record, &survey.snapshot, since_ms, Doubt::Copy).await?.first()
-        {
-            self.comparer.partitions.outdate();
-            let advice = "if that keeps coming, stop it until the switch";
-            let message = format!("the tables are compared again after a statement with {verb}; {advice}");
-            return Err(waits(Rule::Y15, message).into());
+        let Survey { method, snapshot, .. } = survey;
+        if !method.needs_the_log() {
+            return self.comparer.follow_the_log(run, method, &mut self.copy, snapshot).await;
         }
-        Ok(())
+        let groups = 0..Copier::all(&run.record, snapshot)?.len();
+        let hidden =
+            hidden_changes(run.port, &run.record, snapshot, run.record.unchecked_since_ms(), Doubt::Copy)
+                .await?;
+        run.record.compared_ms = Some(snapshot.taken_ms());
+        let Some(Logged { verb, .. }) = hidden.first() else { return Ok(()) };
+        correct(run, groups, &format!("a statement with {verb}"), |groups| {
+            for change in &hidden {
+                void_after(change, groups, method);
+            }
+        })
     }
 
     /// It fails the rebuild if the rows would now come from elsewhere, or go elsewhere.
@@ -272,7 +259,12 @@ impl Steps {
         let survey = survey(run.port, run.request, &mut self.surveyor, run.view).await;
         if survey.as_ref().is_err_and(|why| why.severity == Severity::Block) {
             // The cause, such as a row policy, may have spoilt the last chunks.
-            self.comparer.partitions.outdate();
+            self.copy.cleaner.doubts.add_all();
+        }
+        if let Some(warning) =
+            self.copy.cleaner.cannot_mask.as_ref().filter(|it| !run.view.warnings.contains(it))
+        {
+            run.view.warnings.push(warning.clone());
         }
         with_the_same_design(survey?, &run.record)
     }
@@ -294,7 +286,7 @@ impl Steps {
             return Ok(());
         }
         pause::begin(run, survey).await?;
-        self.comparer.partitions.outdate();
+        self.due_ms = None;
         if run.view.refused_inserts.is_some() || run.record.pauses_ms.is_empty() {
             let by_user = run.view.refused_inserts.clone().unwrap_or_default();
             self.refused = Refused { by_user, until_ms: survey.snapshot.taken_ms() };
@@ -396,7 +388,13 @@ async fn follow_kept_partitions(run: &mut Run<'_, impl RebuildPort>, method: &Me
     Ok(())
 }
 
-fn wait_for_checks_and_cutover<P>(run: &Run<'_, P>) -> Step<()> {
+fn wait_for_checks_and_cutover<P>(run: &mut Run<'_, P>) -> Step<()> {
+    let needs_approval =
+        matches!(&run.request.readiness, Readiness::Objects(why) if why.code == ErrorCode::ApprovalRequired);
+    if run.request.manual || needs_approval {
+        // A person may take weeks, in which the copy catches up after any number of setbacks.
+        run.record.setbacks = Setbacks::default();
+    }
     match &run.request.readiness {
         Readiness::Objects(why) => Err(Stop::Later(IDLE_MS, Some(why.clone()))),
         Readiness::Ready if run.request.manual => Err(Stop::Later(IDLE_MS, None)),

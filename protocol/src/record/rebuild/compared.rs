@@ -32,7 +32,11 @@ pub(crate) struct Sum {
 
 impl Sum {
     pub(crate) fn plus(self, other: Self) -> Self {
-        Self { rows: self.rows + other.rows, hash: self.hash.wrapping_add(other.hash) }
+        Self { rows: self.rows.wrapping_add(other.rows), hash: self.hash.wrapping_add(other.hash) }
+    }
+
+    pub(crate) fn negated(self) -> Self {
+        Self { rows: self.rows.wrapping_neg(), hash: self.hash.wrapping_neg() }
     }
 }
 

@@ -27,6 +27,8 @@ pub(crate) struct Group {
     pub(crate) sliced: Option<Sliced>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) checkpoint: Option<Checkpoint>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) bulk: Option<Bulk>,
     /// A backfill has one from its first chunk on, unless release 0.1.3 has copied that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) ledger: Option<Ledger>,
@@ -42,13 +44,28 @@ impl Group {
 
     /// The blocks of the candidate that no proof covers.
     pub(crate) fn unproved(&self, new: &Parts) -> BTreeMap<String, Range<u64>> {
-        let proved = |id: &String| self.proved.as_ref().and_then(|it| it.ends.get(id)).copied().unwrap_or(0);
-        let ranges = new.ends.iter().map(|(id, end)| (id.clone(), proved(id)..*end));
-        ranges.filter(|(_, range)| !range.is_empty()).collect()
+        new.blocks_from(self.proved.as_ref().map_or(&Ends::new(), |it| &it.ends))
+    }
+
+    /// The copy agrees with the target as it is now.
+    pub(crate) fn accept_target(&mut self, old: &Parts) {
+        let of_the_bulk = self.bulk.iter_mut().flat_map(|it| &mut it.watermarks);
+        self.copied.iter_mut().chain(of_the_bulk).for_each(|(id, watermark)| watermark.accept(old, id));
+    }
+
+    /// Has a partition copied again from an earlier watermark on. What the record knows of its mutations stays.
+    pub(crate) fn rewind(&mut self, id: String, earlier: Watermark) {
+        let Watermark { mutation, is_inferred, .. } = self.watermark(&id);
+        self.sliced.take_if(|it| it.partition == id);
+        self.copied.insert(id, Watermark { mutation, is_inferred, ..earlier });
     }
 
     /// Every row of this candidate is proved.
     pub(crate) fn accept_candidate(&mut self, new: &Parts) {
+        // After a restart, a table that is not replicated can use the block numbers of removed parts again.
+        for (id, end) in self.bulk.iter_mut().flat_map(|it| &mut it.candidate_ends) {
+            *end = new.ends.get(id).copied().unwrap_or(0).min(*end);
+        }
         self.proved = Some(Proved {
             ends: new.ends.clone(),
             rows: new.rows(),
@@ -67,7 +84,7 @@ pub(crate) struct Watermark {
     pub(crate) end: u64,
     /// The stored rows below it.
     pub(crate) rows: u64,
-    /// How many block numbers the parts cover below it. Only a lost part lowers that.
+    /// How many block numbers the parts cover below [`Self::reach`]. Only a lost part lowers that.
     pub(crate) blocks: u64,
     /// The copy has the effects of the mutations up to this block.
     pub(crate) mutation: u64,
@@ -75,6 +92,8 @@ pub(crate) struct Watermark {
     pub(crate) is_inferred: bool,
     /// Y-11: the keys are scanned below this block, as they are below `end`.
     pub(crate) scanned: u64,
+    /// The candidate has rows from the blocks up to here, which the next chunks replace. It is 0 unless it is above `end`.
+    pub(crate) replacing: u64,
 }
 
 impl Watermark {
@@ -83,20 +102,29 @@ impl Watermark {
         each.map(|(id, it)| (id.to_owned(), Self { end: it.end, rows: it.rows, ..Self::default() })).collect()
     }
 
+    /// The candidate has no row from this block on.
+    pub(crate) fn reach(self) -> u64 {
+        self.end.max(self.replacing)
+    }
+
     /// The copy agrees with the target as it is now.
     pub(crate) fn accept(&mut self, old: &Parts, id: &str) {
         let first_block = old.of(id).first().map(|part| part.min_block);
-        self.blocks = old.blocks_below(id, self.end);
+        self.blocks = old.blocks_below(id, self.reach());
         self.mutation = old.mutations.get(id).copied().max(first_block).unwrap_or(0).max(self.mutation);
         if self.scanned <= self.end {
             self.scanned = 0;
+        }
+        if self.replacing <= self.end {
+            self.replacing = 0;
         }
     }
 }
 
 impl From<Watermark> for Vec<u64> {
     fn from(it: Watermark) -> Self {
-        let mut list = vec![it.end, it.rows, it.blocks, it.mutation, it.is_inferred.into(), it.scanned];
+        let mut list =
+            vec![it.end, it.rows, it.blocks, it.mutation, it.is_inferred.into(), it.scanned, it.replacing];
         while list.len() > 2 && list.last() == Some(&0) {
             list.pop();
         }
@@ -108,11 +136,11 @@ impl TryFrom<Vec<u64>> for Watermark {
     type Error = &'static str;
 
     fn try_from(mut list: Vec<u64>) -> Result<Self, Self::Error> {
-        list.resize(list.len().max(6), 0);
-        let [end, rows, blocks, mutation, inferred, scanned] = list[..] else {
+        list.resize(list.len().max(7), 0);
+        let [end, rows, blocks, mutation, inferred, scanned, replacing] = list[..] else {
             return Err("too many numbers");
         };
-        Ok(Self { end, rows, blocks, mutation, is_inferred: inferred != 0, scanned })
+        Ok(Self { end, rows, blocks, mutation, is_inferred: inferred != 0, scanned, replacing })
     }
 }
 
@@ -127,6 +155,9 @@ pub(crate) struct Proved {
     pub(crate) foreign_mutation: u64,
     /// Partitions of the target whose rows no longer count.
     pub(crate) void: BTreeSet<String>,
+    /// Partitions of the target whose rows count only as far as they belong to the [`Bulk`].
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) void_tails: BTreeSet<String>,
     /// The rebuild's own DELETE may empty parts.
     pub(crate) is_deleting: bool,
 }
@@ -161,6 +192,15 @@ impl Sliced {
     pub(crate) fn part_in<'a>(&self, old: &'a Parts) -> Option<&'a Part> {
         old.of(&self.partition).iter().find(|part| part.rows_id() == self.part)
     }
+}
+
+/// Y-3: a group before its first chunk of tails. The candidate has not merged since, so the later chunks can still be deleted.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) struct Bulk {
+    /// It has only the partitions that have had a chunk since.
+    pub(crate) watermarks: BTreeMap<String, Watermark>,
+    pub(crate) candidate_ends: Ends,
 }
 
 /// Y-14: a group before any group began its present slices. The blocks of a candidate do not show whose slices they have.

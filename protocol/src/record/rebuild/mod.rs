@@ -7,7 +7,7 @@ mod variants;
 
 pub use compared::Compared;
 pub(crate) use compared::{Contents, Sum};
-pub(crate) use group::{Checkpoint, ExpiringPart, Group, Open, Proved, Seal, Sliced, Watermark};
+pub(crate) use group::{Bulk, Checkpoint, ExpiringPart, Group, Open, Proved, Seal, Sliced, Watermark};
 pub use variants::Variant;
 pub(crate) use variants::{Backfilling, Rebalancing, Route};
 
@@ -21,6 +21,7 @@ use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::{Names, RootId, ServerUuid, target_key};
 use crate::types::rule::Rule;
+use compared::is_zero;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -63,6 +64,8 @@ pub struct Rebuild {
     pub(crate) groups: Vec<Group>,
     /// How often proved rows have changed, and had to be copied again.
     pub(crate) corrections: u64,
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub(crate) setbacks: Setbacks,
     /// By the servers' clocks.
     #[serde(default)]
     pub(crate) started_seconds: u64,
@@ -146,6 +149,24 @@ pub(crate) struct Held {
 pub(crate) struct Rate {
     pub(crate) per_second: String,
     pub(crate) burst: String,
+}
+
+/// Y-3: the corrections since the copy last got further than ever before, or waited for a person.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) struct Setbacks {
+    pub(crate) count: usize,
+    /// The fewest rows that were left to copy at any of them.
+    rows_left: u64,
+}
+
+impl Setbacks {
+    pub(crate) fn add(&mut self, rows_left: u64) {
+        if self.count == 0 || rows_left < self.rows_left {
+            *self = Self { count: 0, rows_left };
+        }
+        self.count += 1;
+    }
 }
 
 /// The pauses that were begun under one generation of the object. It is stored as a list of two.

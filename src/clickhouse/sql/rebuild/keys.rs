@@ -64,6 +64,8 @@ fn faults(
         undeleted,
         new_rows: unscanned_rows(method, ranges) + undeleted,
     };
+    let is_divided = method.scans_each_partition_alone() && method.keeps_partitions();
+    let copied = if is_divided { partitions(ranges) } else { "1".to_owned() };
     let nothing = Value { old: "0".to_owned(), new: "0".to_owned() };
     let query = match scan {
         Scan::Unordered { key, version } => {
@@ -71,7 +73,7 @@ fn faults(
                 old: format!("({}, 0, {})", version.old, old_hash(method)),
                 new: format!("({}, 0, {})", version.new, new_hash(method)),
             };
-            faulty(&rows.with_candidate(key, &[], &value), &is_tied("__value"), "max(__variant)")
+            faulty(&rows.with_candidate(&copied, key, &[], &value), &is_tied("__value"), "max(__variant)")
         }
         Scan::Hidden { tombstone } => format!("{} AND {tombstone} != 0", rows.new_rows),
         Scan::Joined { identity } => faulty(&rows.of_target(ends, identity, "0"), "count()", "count() > 1"),
@@ -103,7 +105,7 @@ fn faults(
             )
         }
         Scan::Split { key, element } => faulty(
-            &rows.with_candidate(key, std::slice::from_ref(element), &nothing),
+            &rows.with_candidate(&copied, key, std::slice::from_ref(element), &nothing),
             "count()",
             "count() > 1",
         ),
@@ -118,7 +120,7 @@ fn faults(
             // A cancelling row that has the values of the next state would cancel that, instead of the earlier one.
             let an_earlier_stays = "max(__variant.2) > 0 AND max(__variant).2 <= 0";
             faulty(
-                &rows.with_candidate(key, elements, &value),
+                &rows.with_candidate(&copied, key, elements, &value),
                 last_state_and_balance,
                 &format!("{several_stay} OR ({an_earlier_stays})"),
             )
@@ -141,7 +143,7 @@ fn faults(
             };
             let differs =
                 "argMax(__value.4, (__value.1, __value.3)) != argMax(__value.4, (__value.2, __value.3))";
-            faulty(&rows.with_candidate(key, &[], &value), differs, "max(__variant)")
+            faulty(&rows.with_candidate(&copied, key, &[], &value), differs, "max(__variant)")
         }
     };
     (query, settings)
@@ -197,8 +199,8 @@ impl Rows<'_> {
         )
     }
 
-    /// A row that the target has replaced or cancelled may be left only in the candidate.
-    fn with_candidate(&self, key: &[Value], by: &[Value], value: &Value) -> String {
+    /// A row that the target has replaced or cancelled may be left only in the candidate, among the rows that `copied` selects.
+    fn with_candidate(&self, copied: &str, key: &[Value], by: &[Value], value: &Value) -> String {
         let lists = |values: &[Value]| Both {
             old: list(values.iter().map(|it| &it.old)),
             new: list(values.iter().map(|it| &it.new)),
@@ -207,7 +209,7 @@ impl Rows<'_> {
         let share =
             if self.keys == Keys::OfNewRows { "1".to_owned() } else { self.has_key(&key.old, &key.old) };
         let copied = format!(
-            "{} WHERE {}{}",
+            "{} WHERE {copied} AND {}{}",
             table(&self.method.mapping.new.name),
             self.has_key(&key.new, &key.old),
             self.undeleted

@@ -27,11 +27,10 @@ use publication_protocol::unstable::rebuild::{Background, Mark, NewTable, QUERY_
 const PART: &str = "name, partition_id, min_block_number, max_block_number, rows, data_uncompressed_bytes, cityHash64(hash_of_all_files), \
     toUInt64(delete_ttl_info_max), toBool(has_lightweight_delete), toBool(level), toUInt64(modification_time), \
     toUInt64(arrayMin(arrayFilter(it -> it > 0, arrayPushBack(rows_where_ttl_info.min, delete_ttl_info_min))))";
+const MUTATION_ID: &str = "toUInt64OrZero(extract(mutation_id, '[0-9]+'))";
 /// It rises with each mutation of a table, and is 0 for those of a rebuild.
 fn mutation_number() -> String {
-    format!(
-        "if(position(command, '{QUERY_PREFIX}') = 0, toUInt64OrZero(extract(mutation_id, '[0-9]+')) + 1, 0)"
-    )
+    format!("if(position(command, '{QUERY_PREFIX}') = 0, {MUTATION_ID} + 1, 0)")
 }
 
 /// The clock, the tables, their databases' engines, their Keeper paths and the running statements. With `parts_of`, also parts and
@@ -126,7 +125,8 @@ pub(in crate::clickhouse) fn counted_patch_rows(table: &TableName) -> Inner {
 pub(in crate::clickhouse) fn finished_mutations(name: &TableName) -> Inner {
     // A command that is not text cannot be repeated.
     Inner(format!(
-        "SELECT if(isValidUTF8(command), command, ''), mapFromArrays(block_numbers.partition_id, block_numbers.number), {} FROM system.mutations \
+        "SELECT if(isValidUTF8(command), command, ''), mapFromArrays(block_numbers.partition_id, block_numbers.number), {}, \
+         {MUTATION_ID}, toUInt64(create_time) FROM system.mutations \
          WHERE database = {} AND table = {} AND is_done",
         mutation_number(),
         literal(&name.database),

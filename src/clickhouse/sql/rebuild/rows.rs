@@ -13,6 +13,7 @@ use publication_protocol::unstable::rebuild::{
 };
 use publication_protocol::unstable::server_error::{MISFIT, TIMEOUT_EXCEEDED};
 use publication_protocol::unstable::values::{canonical, cast};
+use std::collections::BTreeSet;
 
 /// The columns of an answer that only says whether there is a row.
 pub(super) const FOUND: &str = "'' AS __partition, toUInt64(1) AS __rows, toUInt64(0) AS __hash";
@@ -85,29 +86,51 @@ fn changes(inserted: &Inserted) -> Vec<String> {
     changes
 }
 
-/// In a `Replicated` database every shard runs the statement, each with the UUID of one of its own servers.
-/// The prefix tells the mutation from those of other people.
+/// What follows WHERE in a DELETE. In a `Replicated` database every shard runs the statement, each with the UUID of one of its own
+/// servers. The prefix tells the mutation from those of other people.
+fn guarded(method: &Method, deletion: &Deletion, server: &ServerUuid, until_seconds: u64) -> String {
+    format!(
+        "toString(serverUUID()) IN ('{server}', '{QUERY_PREFIX}') AND {} AND ({})",
+        in_time(until_seconds),
+        deleted(method, deletion),
+    )
+}
+
 pub(in crate::clickhouse) fn delete(
     method: &Method,
     deletion: &Deletion,
     server: &ServerUuid,
     until_seconds: u64,
 ) -> Sql {
-    Sql(format!(
-        "ALTER TABLE {} DELETE WHERE toString(serverUUID()) IN ('{server}', '{QUERY_PREFIX}') AND {} AND ({})",
-        table(&method.mapping.new.name),
-        in_time(until_seconds),
-        deleted(method, deletion),
-    ))
+    let rows = guarded(method, deletion, server, until_seconds);
+    Sql(format!("ALTER TABLE {} DELETE WHERE {rows}", table(&method.mapping.new.name)))
 }
 
-fn deleted(method: &Method, Deletion { blocks, partitions, condition }: &Deletion) -> String {
-    let blocks = (!blocks.is_empty()).then(|| within(blocks));
-    let old_partition = method.old_partition.as_ref().filter(|_| !partitions.is_empty());
-    let partitions =
-        old_partition.map(|id| format!("{id} IN ({})", literals(partitions.iter().map(String::as_str))));
-    Vec::from_iter([&blocks, &partitions, condition].into_iter().flatten().map(|it| format!("({it})")))
-        .join(" OR ")
+pub(in crate::clickhouse) fn mask(
+    method: &Method,
+    deletion: &Deletion,
+    server: &ServerUuid,
+    until_seconds: u64,
+) -> Sql {
+    let rows = guarded(method, deletion, server, until_seconds);
+    Sql(format!("DELETE FROM {} WHERE {rows}", table(&method.mapping.new.name)))
+}
+
+fn deleted(
+    method: &Method,
+    Deletion { blocks, partitions, tails, tail_blocks, condition }: &Deletion,
+) -> String {
+    let came_from = |ids: &BTreeSet<String>| {
+        let old_partition = method.old_partition.as_ref().filter(|_| !ids.is_empty())?;
+        Some(format!("{old_partition} IN ({})", literals(ids.iter().map(String::as_str))))
+    };
+    let each = [
+        (!blocks.is_empty()).then(|| within(blocks)),
+        came_from(partitions),
+        came_from(tails).map(|it| format!("{} AND {it}", within(tail_blocks))),
+        condition.clone(),
+    ];
+    Vec::from_iter(each.into_iter().flatten().map(|it| format!("({it})"))).join(" OR ")
 }
 
 /// Each row of the answer has a partition, a number of rows and a hash.

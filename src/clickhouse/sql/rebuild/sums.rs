@@ -71,29 +71,39 @@ impl OldPartition {
     }
 }
 
-/// The answer to `Comparison::Parts`.
+/// The rows of each part that a query adds up.
+#[derive(Clone, Copy)]
+pub(in crate::clickhouse) enum Rows<'a> {
+    /// Those that a reader sees, at these offsets or at all.
+    Visible(Option<&'a Range<u64>>),
+    Masked,
+}
+
+/// The answer to `Comparison::Parts` or `Comparison::Masked`.
 pub(in crate::clickhouse) fn of_parts(
     method: &Method,
     server: &ServerUuid,
     of_candidate: bool,
     names: &[String],
-    offsets: Option<&Range<u64>>,
+    rows: Rows<'_>,
     started_seconds: u64,
 ) -> Sql {
     let name = table(if of_candidate { &method.mapping.new.name } else { &method.mapping.old.name });
     let mut selection =
         format!("WHERE _part IN ({})", literals(names.iter().map(String::as_str).chain([""])));
-    selection.extend(offsets.map(|it| format!(" AND {}", has_offsets(it))));
-    let (undeleted, settings) = if offsets.is_some() && method.skips_deleted_rows {
-        ("PREWHERE _row_exists", WITH_DELETED_ROWS)
-    } else {
-        ("", "")
+    if let Rows::Visible(Some(offsets)) = rows {
+        selection += &format!(" AND {}", has_offsets(offsets));
+    }
+    let (prewhere, settings) = match rows {
+        Rows::Masked => ("PREWHERE NOT _row_exists", WITH_DELETED_ROWS),
+        Rows::Visible(Some(_)) if method.skips_deleted_rows => ("PREWHERE _row_exists", WITH_DELETED_ROWS),
+        Rows::Visible(_) => ("", ""),
     };
     let OldPartition { selected, names, id } = OldPartition::of(method, of_candidate);
     // A server groups by one key faster than by two, and leaves out those that follow from another.
     let selected = selected.replace("_partition_id AS", "extract(_part, '^[^_]+') AS");
     let sums = format!(
-        "(SELECT _part, {selected}, {} AS __expiry, count() AS __count, sum({}) AS __sum FROM {name} {undeleted} {selection} \
+        "(SELECT _part, {selected}, {} AS __expiry, count() AS __count, sum({}) AS __sum FROM {name} {prewhere} {selection} \
          GROUP BY _part, {names}, __expiry{settings})",
         hour(method, of_candidate, started_seconds),
         addend(method, server, of_candidate),

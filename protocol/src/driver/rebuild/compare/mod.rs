@@ -7,20 +7,22 @@
 //! | a backfill | The sums of the sources' parts, and of the candidate's, must be those of its ledger. | the same |
 //! | merging engines, and kept partitions | One query merges a partition of both tables, and compares the results. | `partitions.rs`, `scope.rs` |
 //!
-//! Results are kept for as long as their parts stay the same. They are in memory only, so a new process compares again.
+//! Results are kept in memory only, so a new process compares again.
 
 mod part_sums;
 mod partitions;
 mod scope;
 mod step;
+mod summed;
 mod totals;
 
-pub(super) use part_sums::Batch;
+pub(super) use part_sums::{Batch, limit};
 
 use super::copier::Copier;
-use super::copy::{CopyState, is_comparable};
+use super::copy::{CopyState, correct, is_comparable};
 use super::pair::{Pair, sync_all};
-use super::port::RebuildPort;
+use super::port::{Logged, RebuildPort};
+use super::query_log::{Doubt, hidden_changes};
 use super::run::Run;
 use super::stop::{Step, Stop, waits};
 use crate::observation::rebuild::TableSnapshot;
@@ -28,6 +30,7 @@ use crate::rebuild::changes::{void, void_all};
 use crate::rebuild::method::Method;
 use crate::record::rebuild::{Compared, Contents, Group, Stage};
 use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
 use crate::types::rule::Rule;
 use partitions::MergedPartitions;
 use std::collections::BTreeSet;
@@ -80,9 +83,10 @@ impl Comparer {
         run.view.is_proving = self.is_running;
         run.announce();
         if !is_equal? {
-            return Err(Stop::Later(0, None));
+            return Err(Stop::Later(0, copy.cleaner.doubts.cause.as_deref().map(compares_again)));
         }
         self.differences = 0;
+        copy.cleaner.doubts.cause = None;
         Ok(snapshot)
     }
 
@@ -99,7 +103,7 @@ impl Comparer {
         if !self.compare(step).await? {
             return Ok(None);
         }
-        let columns = BTreeSet::from_iter(method.criteria_in_use().flat_map(|it| &it.columns_left_out));
+        let columns = BTreeSet::from_iter(method.each_in_use().flat_map(|it| &it.criteria.columns_left_out));
         let columns_left_out = columns.into_iter().take(COLUMNS_NAMED).cloned().collect();
         let mut compared = Compared { columns_left_out, ..Compared::default() };
         self.totals.count(step, &mut compared);
@@ -122,15 +126,27 @@ impl Comparer {
         Ok(Some(contents))
     }
 
-    /// The time of the oldest result that is outdated, and too large to be renewed in the pause.
-    pub(super) fn relies_on_ms(
-        &self,
+    /// Reads the query logs for the partitions that have changed, and are too large to be compared in the pause. It fails if they
+    /// show a hidden change, and the next pass then compares those partitions again.
+    pub(super) async fn follow_the_log(
+        &mut self,
         run: &Run<'_, impl RebuildPort>,
         method: &Method,
         copy: &mut CopyState,
-        copiers: &[Copier<'_>],
-    ) -> Option<u64> {
-        self.partitions.changed_since_ms(&Comparing::new(run, method, copiers, copy))
+        snapshot: &TableSnapshot,
+    ) -> Step<()> {
+        let copiers = Copier::all(&run.record, snapshot)?;
+        let step = Comparing::new(run, method, &copiers, copy);
+        let (since_ms, until_ms) = (self.partitions.changed_since_ms(&step), step.as_of_ms);
+        let Some(since_ms) = since_ms else { return Ok(()) };
+        let hidden = hidden_changes(run.port, &run.record, snapshot, since_ms, Doubt::Copy).await?;
+        let Some(Logged { verb, .. }) = hidden.first() else {
+            self.partitions.vouch_for(since_ms, until_ms);
+            return Ok(());
+        };
+        let doubts = &mut copy.cleaner.doubts;
+        doubts.add_all();
+        Err(compares_again(doubts.cause.insert(format!("a statement with {verb}"))).into())
     }
 
     /// It is false while there is more to read, and fails if the tables differ.
@@ -151,12 +167,7 @@ impl Comparer {
     }
 
     /// Voids the partitions in which the last comparison has found a difference.
-    pub(super) fn repair<P>(
-        &mut self,
-        run: &mut Run<'_, P>,
-        method: &Method,
-        copy: &mut CopyState,
-    ) -> Step<()> {
+    pub(super) fn repair<P>(&mut self, run: &mut Run<'_, P>, method: &Method) -> Step<()> {
         self.differences += u32::from(!self.found.is_empty());
         for difference in std::mem::take(&mut self.found) {
             if self.differences >= DIFFERENCES_MAX {
@@ -166,19 +177,23 @@ impl Comparer {
                 return Err(Stop::Fail(Rule::Y15.blocks(ErrorCode::RowCountMismatch, message)));
             }
             let Difference { groups, partitions, .. } = &difference;
-            copy.cleaner.correct(
-                run,
-                groups.clone(),
-                &difference.to_string(),
-                |groups: &mut [Group]| {
-                    if partitions.iter().all(|id| groups.iter().any(|group| group.watermark(id).end > 0)) {
-                        void(groups, method, partitions);
-                    } else {
-                        void_all(groups);
-                    }
-                },
-            )?;
+            correct(run, groups.clone(), &difference.to_string(), |groups: &mut [Group]| {
+                if partitions.iter().all(|id| groups.iter().any(|group| group.watermark(id).reach() > 0)) {
+                    void(groups, method, partitions);
+                } else {
+                    void_all(groups);
+                }
+            })?;
         }
         Ok(())
     }
+}
+
+fn compares_again(cause: &str) -> Finding {
+    waits(
+        Rule::Y15,
+        format!(
+            "the tables are compared again after {cause}; if that keeps coming, stop it until the switch"
+        ),
+    )
 }

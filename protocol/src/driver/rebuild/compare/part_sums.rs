@@ -1,15 +1,19 @@
 //! The row count and the sum of the row hashes of each part of one table. A part is read once, so the pause reads only new ones.
+//! After a lightweight DELETE, only its masked rows are read.
 
+use super::summed::{HourlySum, Summed};
 use crate::driver::rebuild::failure::Failure;
-use crate::driver::rebuild::port::{Comparison, Effort, Reading, RebuildPort};
+use crate::driver::rebuild::port::{Comparison, Effort, RebuildPort};
 use crate::driver::rebuild::reader::Reader;
+use crate::driver::rebuild::request::Request;
+use crate::observation::mutation::is_only_masked;
 use crate::observation::parts::{Part, Parts};
-use crate::observation::rebuild::Table;
+use crate::observation::rebuild::{Server, Table};
 use crate::rebuild::chunk::{Size, scaled};
 use crate::record::rebuild::Sum;
 use crate::types::canonical::Digest;
+use crate::types::finding::Finding;
 use std::collections::BTreeMap;
-use std::ops::Range;
 
 /// What one statement reads at most.
 const SIZE_MAX: Size = Size { rows: 32 << 20, bytes: 2 << 30 };
@@ -27,25 +31,6 @@ pub(in crate::driver::rebuild) struct PartSums {
     lost_slices: u32,
 }
 
-/// One part, as far as it is read.
-#[derive(Debug, Clone, Default)]
-struct Summed {
-    offset: u64,
-    /// Only some of its rows are read.
-    is_sliced: bool,
-    sums: Vec<HourlySum>,
-    /// A query has not seen all its rows under this name.
-    missed_as: Option<String>,
-}
-
-/// The rows of a part that come from one partition of the target, and expire in one hour.
-#[derive(Debug, Clone)]
-pub(in crate::driver::rebuild) struct HourlySum {
-    pub(super) partition: String,
-    pub(super) hour: u64,
-    pub(super) sum: Sum,
-}
-
 /// How far a turn of reading has come.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::driver::rebuild) enum Batch {
@@ -56,59 +41,124 @@ pub(in crate::driver::rebuild) enum Batch {
     Hidden,
 }
 
+/// What one statement may read. As it only reads, that is two chunks.
+pub(in crate::driver::rebuild) fn limit(request: &Request, max_chunk_rows: Option<u64>) -> Size {
+    let rows = request.threshold(SIZE_MAX.rows).min(max_chunk_rows.unwrap_or(u64::MAX).saturating_mul(2));
+    Size { rows, bytes: request.threshold(SIZE_MAX.bytes) }
+}
+
 impl PartSums {
-    /// Reads the parts that are not read yet for a while, and large ones in slices.
+    /// Keeps what still holds for the parts that the table has now.
+    pub(in crate::driver::rebuild) async fn follow(
+        &mut self,
+        port: &impl RebuildPort,
+        server: &Server,
+        table: &Table,
+    ) -> Result<(), Finding> {
+        let all = &table.parts;
+        let is_new = |part: &Part| !self.parts.contains_key(&all.digest_of(part));
+        let may_reuse = !self.parts.is_empty() && !table.may_have_patches();
+        let finished = if may_reuse && all.list.iter().any(|it| it.is_masked && is_new(it)) {
+            port.finished_mutations(&server.uuid, &table.name).await?
+        } else {
+            Vec::new()
+        };
+        let mut earlier = std::mem::take(&mut self.parts);
+        let same = Vec::from_iter(all.list.iter().map(|part| earlier.remove(&all.digest_of(part))));
+        self.lost_slices += u32::from(earlier.values().any(Summed::is_sliced));
+        let by_place = |it: Summed| ((it.part.partition.clone(), it.part.min_block), it);
+        let mut gone =
+            BTreeMap::from_iter(earlier.into_values().filter(Summed::has_stored_sums).map(by_place));
+        for (part, same) in all.list.iter().zip(same) {
+            let before = gone.remove(&(part.partition.clone(), part.min_block)).filter(|it| {
+                part.is_masked
+                    && it.part.rows_id() == part.rows_id()
+                    && is_only_masked(part, it.part.data_version(), &finished)
+            });
+            let summed = match (same, before) {
+                (Some(same), _) => same.renamed(part),
+                (None, Some(before)) => before.masked_as(part),
+                (None, None) => Summed::unread(part),
+            };
+            self.parts.insert(all.digest_of(part), summed);
+        }
+        Ok(())
+    }
+
+    /// Reads the parts that are not read yet for a while, and large ones in slices. It must [`follow`](Self::follow) the table first.
     pub(in crate::driver::rebuild) async fn read(
         &mut self,
         reader: &Reader<'_, impl RebuildPort>,
         table: &Table,
         started_seconds: u64,
-        max_rows: Option<u64>,
+        limit: Size,
         effort: Effort,
     ) -> Result<Batch, Failure> {
         let (all, until_ms) = (&table.parts, reader.port.now().boot_ms + TURN_MS);
-        let mut gone = std::mem::take(&mut self.parts);
-        self.parts = all.list.iter().filter_map(|part| gone.remove_entry(&all.digest_of(part))).collect();
-        self.lost_slices += u32::from(gone.values().any(|it| it.is_sliced));
-        let limit = self.limit(max_rows, effort);
+        let of_candidate = table.name == reader.method.mapping.new.name;
+        let limit = self.adapted(limit, effort);
         let mut unread = self.unread(all);
         while let Some(&(first, offset)) = unread.first() {
             if reader.port.now().boot_ms > until_ms {
-                return Ok(Batch::More);
+                return self.read_masked(reader, table, started_seconds, effort).await.map(|_| Batch::More);
             }
             let end = first.rows.min(offset.saturating_add(limit.rows_like(first).max(1)));
             let slice = (offset > 0 || end < first.rows).then_some(offset..end);
             let batch = if slice.is_some() { vec![first] } else { whole_parts(&unread, limit) };
-            let query = Comparison::Parts {
-                of_candidate: table.name == reader.method.mapping.new.name,
-                names: batch.iter().map(|part| part.name.clone()).collect(),
-                offsets: slice.clone(),
-                started_seconds,
-            };
+            let names = batch.iter().map(|part| part.name.clone()).collect();
+            let query = Comparison::Parts { of_candidate, names, offsets: slice.clone(), started_seconds };
             let found = reader.compare(query, effort).await?;
             unread.drain(..batch.len());
             for part in batch {
-                let summed = self.parts.entry(all.digest_of(part)).or_default();
-                if summed.take_in(part, slice.clone().unwrap_or(0..part.rows), &found) {
-                    unread.splice(..0, summed.is_sliced.then_some((part, end)));
-                } else if summed.missed_as.replace(part.name.clone()).as_ref() == Some(&part.name) {
+                let summed = self.parts.entry(all.digest_of(part)).or_insert_with(|| Summed::unread(part));
+                if summed.take_in(slice.clone().unwrap_or(0..part.rows), &found) {
+                    unread.splice(..0, summed.is_sliced().then_some((part, end)));
+                } else if summed.is_missed_again() {
                     return Ok(Batch::Hidden);
                 }
             }
         }
         self.lost_slices = 0;
-        Ok(Batch::Last)
+        self.read_masked(reader, table, started_seconds, effort).await
     }
 
-    fn limit(&self, max_rows: Option<u64>, effort: Effort) -> Size {
-        let throttled = effort.bytes_per_second.map(|rate| rate.saturating_mul(THROTTLED_SECONDS));
-        let limit = |own: u64, of_the_spec: Option<u64>| {
-            let growth = 4_u64.saturating_pow(self.lost_slices);
-            own.min(of_the_spec.unwrap_or(u64::MAX)).saturating_mul(growth) >> effort.halvings
-        };
-        // A statement that only reads may take two chunks.
-        let max_rows = max_rows.map(|rows| rows.saturating_mul(2));
-        Size { rows: limit(SIZE_MAX.rows, max_rows), bytes: limit(SIZE_MAX.bytes, throttled) }
+    /// Reads the masked rows of the parts whose other rows are known. The server reads only the granules that have any.
+    async fn read_masked(
+        &mut self,
+        reader: &Reader<'_, impl RebuildPort>,
+        table: &Table,
+        started_seconds: u64,
+        effort: Effort,
+    ) -> Result<Batch, Failure> {
+        let of_candidate = table.name == reader.method.mapping.new.name;
+        let mut lacking = Vec::from_iter(self.parts.values_mut().filter(|it| it.lacks_masked_rows()));
+        let mut end = Batch::Last;
+        for batch in lacking.chunks_mut(PARTS_MAX) {
+            let names = batch.iter().map(|it| it.part.name.clone()).collect();
+            let query = Comparison::Masked { of_candidate, names, started_seconds };
+            // The limit would count every row of the mask.
+            match reader.compare(query, Effort { bytes_per_second: None, ..effort }).await {
+                Ok(found) => {
+                    if batch.iter_mut().any(|it| !it.take_in_masked(&found) && it.is_missed_again()) {
+                        return Ok(Batch::Hidden);
+                    }
+                }
+                Err(failure) if failure.error.is_transient() => return Err(failure),
+                Err(_) => {
+                    batch.iter_mut().for_each(|it| it.give_up_masked_rows());
+                    end = Batch::More;
+                }
+            }
+        }
+        Ok(end)
+    }
+
+    fn adapted(&self, limit: Size, effort: Effort) -> Size {
+        let throttled =
+            effort.bytes_per_second.map_or(u64::MAX, |rate| rate.saturating_mul(THROTTLED_SECONDS));
+        let adapted =
+            |size: u64| size.saturating_mul(4_u64.saturating_pow(self.lost_slices)) >> effort.halvings;
+        Size { rows: adapted(limit.rows), bytes: adapted(limit.bytes.min(throttled)) }
     }
 
     /// Each part with the offset of its first unread row.
@@ -129,7 +179,7 @@ impl PartSums {
     pub(super) fn sums(&self, all: &Parts) -> Option<Vec<&HourlySum>> {
         let mut sums = Vec::new();
         for part in &all.list {
-            sums.extend(&self.parts.get(&all.digest_of(part)).filter(|it| it.offset == part.rows)?.sums);
+            sums.extend(self.parts.get(&all.digest_of(part))?.sums()?);
         }
         Some(sums)
     }
@@ -138,29 +188,6 @@ impl PartSums {
     pub(in crate::driver::rebuild) fn total(&self, all: &Parts, first_hour: u64) -> Option<Sum> {
         let lasting = self.sums(all)?.into_iter().filter(|it| it.hour >= first_hour);
         Some(lasting.fold(Sum::default(), |total, it| total.plus(it.sum)))
-    }
-}
-
-impl Summed {
-    /// It is false, and takes nothing, unless the query has seen each of these rows.
-    fn take_in(&mut self, part: &Part, offsets: Range<u64>, answer: &[Reading]) -> bool {
-        let own = Vec::from_iter(answer.iter().filter(|it| it.part == part.name));
-        if own.iter().map(|it| it.stored).sum::<u64>() != offsets.end - offsets.start {
-            return false;
-        }
-        self.offset = offsets.end;
-        self.is_sliced = offsets.end < part.rows;
-        for it in own.into_iter().filter(|it| it.rows > 0) {
-            self.add(&it.partition, it.hour, Sum { rows: it.rows, hash: it.hash });
-        }
-        true
-    }
-
-    fn add(&mut self, partition: &str, hour: u64, sum: Sum) {
-        match self.sums.binary_search_by_key(&(partition, hour), |it| (&it.partition, it.hour)) {
-            Ok(at) => self.sums[at].sum = self.sums[at].sum.plus(sum),
-            Err(at) => self.sums.insert(at, HourlySum { partition: partition.to_owned(), hour, sum }),
-        }
     }
 }
 

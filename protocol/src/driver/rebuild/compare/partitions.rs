@@ -1,30 +1,28 @@
 //! Compares tables whose merges change rows. One query merges some partitions of both tables, and compares the results.
 //!
-//! The query leaves out the keys that have a row which is not copied yet, so it also works under inserts. A partition that has
-//! changed is compared again before each pause, and in the pause if it is small.
+//! The query leaves out the keys that have a row which is not copied yet, so it also works under inserts. A small partition that has
+//! changed is compared again before each pause, and in it. In a large one, the later rows rest on the proofs of their chunks, and
+//! [`MergedPartitions::keep_what_holds`] has all reasons to compare it again.
 
 use super::scope::{Scope, Shown, ask, first_batch, unseen_rows};
 use super::step::{Comparing, Difference, Progress};
+use crate::driver::rebuild::copy::Work;
 use crate::driver::rebuild::port::{Keys, Reading, RebuildPort};
 use crate::driver::rebuild::stop::{Step, waits};
 use crate::rebuild::changes::Partitions;
-use crate::record::rebuild::{Compared, Rebuild};
+use crate::record::rebuild::{Attempts, Compared};
 use crate::types::rule::Rule;
 use futures_util::future::join_all;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-/// The results serve for a pause that begins this soon, or within the time that they took.
-const VALID_MS_MIN: u64 = 60_000;
+/// What the pause would compare is compared before it too, unless that was done this recently.
+const RECENT_MS: u64 = 60_000;
 /// A merge or a mutation just before a query can make the tables look different, but not this often in a row.
 const TRIES_MAX: u32 = 3;
 
 #[derive(Debug, Clone, Default)]
 pub(in crate::driver::rebuild) struct MergedPartitions {
     equal: BTreeMap<Scope, Equal>,
-    /// The time that the queries for the present results have taken.
-    spent_ms: u64,
-    /// Once every scope has its result: until when a pause may begin with them, by the monotonic clock.
-    valid_until_ms: Option<u64>,
     /// How many queries in a row have found other parts than the snapshot before them.
     tries: u32,
 }
@@ -34,8 +32,10 @@ pub(in crate::driver::rebuild) struct MergedPartitions {
 struct Equal {
     shown: Shown,
     as_of_ms: u64,
-    /// It was compared for the coming pause.
-    is_recent: bool,
+    /// Those of the record at that time.
+    attempts: Attempts,
+    /// No hidden change has spoilt the result before this time.
+    unspoilt_ms: u64,
     rows: u64,
     rows_left_out: u64,
     rows_expiring: u64,
@@ -44,22 +44,32 @@ struct Equal {
 impl MergedPartitions {
     /// Sends one query for each set of linked groups in which a scope is due.
     pub(super) async fn compare(&mut self, step: &mut Comparing<'_, '_, impl RebuildPort>) -> Step<Progress> {
-        let all = Shown::all(step);
-        let mut earlier = std::mem::take(&mut self.equal);
-        self.equal = all.iter().filter_map(|it| earlier.remove_entry(&it.scope)).collect();
-        let due = if step.is_paused() { self.due_in_the_pause(step, &all) } else { self.due_before(&all) };
+        let all = Shown::all(step, &self.equal);
+        self.keep_what_holds(step, &all);
+        let mut due = self.due_in_the_pause(step, &all);
+        due.retain(|it| step.is_paused() || !self.is_recent(step, it));
         let mut batches = Vec::new();
         for of_group in due.chunk_by(|one, next| one.scope.group == next.scope.group) {
             step.check_time(of_group.iter().map(|it| it.size.bytes).sum())?;
-            batches.push(first_batch(of_group, step.copy.pace.effort(None).halvings));
+            batches.push(first_batch(step, of_group));
         }
-        let begun_ms = step.run.now_ms();
         let answers = join_all(Vec::from_iter(batches.iter().map(|batch| ask(step, batch)))).await;
-        self.spent_ms += step.run.now_ms() - begun_ms;
-        let (mut found, mut settled, mut doubt) = (Vec::new(), 0, None);
+        let (mut found, mut settled, mut doubt, mut failed) = (Vec::new(), 0, None, None);
         for (batch, answer) in batches.into_iter().zip(answers) {
             let group = batch[0].scope.group;
-            let answer = answer.map_err(|failure| step.failed(group, failure))?;
+            let answer = match answer {
+                Ok(answer) => answer,
+                // The results of the other shards count all the same.
+                Err(failure) => {
+                    failed = Some((group, failure));
+                    // A small scope that FINAL cannot read any more must be free to get another method.
+                    batch
+                        .iter()
+                        .filter(|it| it.scope.keys.is_none())
+                        .for_each(|it| _ = self.equal.remove(&it.scope));
+                    continue;
+                }
+            };
             let unseen_rows = unseen_rows(step, batch, &answer)?;
             let differing = answer.iter().filter(|it| it.hash != 0).map(|it| it.partition.clone());
             let differing = Partitions::from_iter(differing);
@@ -74,12 +84,17 @@ impl MergedPartitions {
             {
                 doubt = Some(&step.copiers[group].server.label);
             } else if differing.is_empty() {
-                batch.iter().for_each(|shown| self.accept(shown, &answer, step.as_of_ms));
+                batch.iter().for_each(|shown| self.accept(step, shown, &answer));
                 settled += batch.len();
             } else {
                 batch.iter().for_each(|shown| _ = self.equal.remove(&shown.scope));
                 found.push(Difference::of_rows(step.run.record.linked(group), differing));
             }
+        }
+        match failed {
+            Some((group, failure)) => return Err(step.failed(group, failure).into()),
+            None if settled > 0 => step.copy.pace.succeeded(Work::Comparison),
+            None => {}
         }
         self.tries = if doubt.is_some() { self.tries + 1 } else { 0 };
         if !found.is_empty() {
@@ -94,16 +109,16 @@ impl MergedPartitions {
         if settled < due.len() {
             return Ok(Progress::Unfinished);
         }
-        self.valid_until_ms.get_or_insert(step.run.now_ms() + self.spent_ms.max(VALID_MS_MIN));
         Ok(Progress::Equal)
     }
 
-    fn accept(&mut self, shown: &Shown, answer: &[Reading], as_of_ms: u64) {
+    fn accept<P>(&mut self, step: &Comparing<'_, '_, P>, shown: &Shown, answer: &[Reading]) {
         let own = answer.iter().filter(|it| shown.scope.has(&it.partition));
         let equal = Equal {
             shown: shown.clone(),
-            as_of_ms,
-            is_recent: true,
+            as_of_ms: step.as_of_ms,
+            attempts: step.run.record.attempts,
+            unspoilt_ms: step.as_of_ms,
             rows: own.clone().map(|it| it.rows).sum(),
             rows_left_out: own.clone().map(|it| it.left_out).sum(),
             rows_expiring: own.map(|it| it.expiring).sum(),
@@ -111,22 +126,35 @@ impl MergedPartitions {
         self.equal.insert(shown.scope.clone(), equal);
     }
 
-    /// The last result of a scope. It does not count after a lightweight UPDATE, which the versions can miss, or after a merge
-    /// of the largest part, which can hide any change.
-    fn result(&self, now: &Shown) -> Option<&Equal> {
-        self.equal
-            .get(&now.scope)
-            .filter(|it| it.shown.patches == now.patches && it.shown.largest_part == now.largest_part)
+    /// Forgets the results of the scopes that have changed in a way which the proofs of the chunks do not cover.
+    fn keep_what_holds<P>(&mut self, step: &mut Comparing<'_, '_, P>, all: &[Shown]) {
+        let (doubts, mut earlier) = (step.copy.cleaner.doubts.take(), std::mem::take(&mut self.equal));
+        for now in all {
+            let Some(mut equal) = earlier.remove(&now.scope) else { continue };
+            if equal.shown.digest == now.digest {
+                equal.unspoilt_ms = step.as_of_ms;
+            } else if doubts.concern(now.scope.group, now.scope.only())
+                // The versions of the parts can miss a lightweight UPDATE.
+                || equal.shown.patches != now.patches
+                // Such a merge can hide any change.
+                || equal.shown.largest_part != now.largest_part
+            {
+                continue;
+            }
+            self.equal.insert(now.scope.clone(), equal);
+        }
     }
 
     fn has_changed(&self, now: &Shown) -> bool {
-        self.result(now).is_none_or(|it| it.shown.digest != now.digest)
+        self.equal.get(&now.scope).is_none_or(|it| it.shown.digest != now.digest)
     }
 
-    fn due_before<'a>(&self, all: &'a [Shown]) -> Vec<&'a Shown> {
-        all.iter()
-            .filter(|it| self.has_changed(it) && self.result(it).is_none_or(|it| !it.is_recent))
-            .collect()
+    /// Whether it was compared for the coming pause.
+    fn is_recent<P>(&self, step: &Comparing<'_, '_, P>, now: &Shown) -> bool {
+        let equal = self.equal.get(&now.scope);
+        equal.is_some_and(|it| {
+            it.attempts == step.run.record.attempts && step.as_of_ms < it.as_of_ms + RECENT_MS
+        })
     }
 
     /// These are the scopes without a result, and as many changed ones as take little time, the smallest first.
@@ -141,51 +169,35 @@ impl MergedPartitions {
         changed.retain(|it| {
             let bytes = bytes_of_group.entry(it.scope.group).or_default();
             *bytes += it.size.bytes;
-            step.is_little(*bytes) || self.result(it).is_none()
+            step.is_little(*bytes) || !self.equal.contains_key(&it.scope)
         });
         changed
     }
 
-    /// The time of the oldest result whose scope has changed since, and is not compared in the pause.
+    /// From when on the query logs must vouch for the scopes that have changed, and are not compared in the pause.
     pub(super) fn changed_since_ms(&self, step: &Comparing<'_, '_, impl RebuildPort>) -> Option<u64> {
-        let all = Shown::all(step);
+        let all = Shown::all(step, &self.equal);
         let coming = if step.is_paused() { Vec::new() } else { self.due_in_the_pause(step, &all) };
-        let left =
-            all.iter().filter(|it| self.has_changed(it) && coming.iter().all(|due| due.scope != it.scope));
-        left.filter_map(|it| Some(self.result(it)?.as_of_ms)).min()
+        let coming = BTreeSet::from_iter(coming.iter().map(|it| &it.scope));
+        let left = all.iter().filter(|it| self.has_changed(it) && !coming.contains(&it.scope));
+        left.filter_map(|it| Some(self.equal.get(&it.scope)?.unspoilt_ms)).min()
+    }
+
+    /// The query logs show no hidden change in this time.
+    pub(super) fn vouch_for(&mut self, from_ms: u64, until_ms: u64) {
+        for equal in self.equal.values_mut().filter(|it| it.unspoilt_ms >= from_ms) {
+            equal.unspoilt_ms = equal.unspoilt_ms.max(until_ms);
+        }
     }
 
     pub(super) fn count(&self, step: &Comparing<'_, '_, impl RebuildPort>, compared: &mut Compared) {
-        for now in Shown::all(step) {
-            let Some(equal) = self.result(&now) else { continue };
+        for now in Shown::all(step, &self.equal) {
+            let Some(equal) = self.equal.get(&now.scope) else { continue };
             let shares = if let Some(Keys::Share { shares, .. }) = now.scope.keys { shares } else { 1 };
             let arrived = now.candidate_rows.saturating_sub(equal.shown.candidate_rows).div_ceil(shares);
             compared.rows += equal.rows;
             compared.rows_left_out += equal.rows_left_out + arrived;
             compared.rows_expiring += equal.rows_expiring;
         }
-    }
-
-    /// Forgets the results of partitions that are being copied again.
-    pub(in crate::driver::rebuild) fn forget_voided(&mut self, record: &Rebuild) {
-        self.equal.retain(|scope, equal| {
-            let mut each = record.groups[scope.group..].iter().zip(&equal.shown.copied);
-            each.all(|(group, ends)| ends.iter().all(|(id, end)| group.watermark(id).end >= *end))
-        });
-    }
-
-    /// The next pause needs new results for all that has changed.
-    pub(in crate::driver::rebuild) fn outdate(&mut self) {
-        self.valid_until_ms = (!self.equal.is_empty()).then_some(0);
-    }
-
-    pub(in crate::driver::rebuild) fn is_outdated(&self, now_ms: u64) -> bool {
-        !self.equal.is_empty() && self.valid_until_ms.is_some_and(|until_ms| until_ms <= now_ms)
-    }
-
-    pub(in crate::driver::rebuild) fn begin_again(&mut self) {
-        self.equal.values_mut().for_each(|it| it.is_recent = false);
-        self.valid_until_ms = None;
-        self.spent_ms = 0;
     }
 }

@@ -45,8 +45,8 @@ pub(super) struct Shown {
     /// It covers the watermarks, and the parts of both tables.
     pub(super) digest: Digest,
     pub(super) patches: u64,
-    /// The name of the target's largest part without the number of its mutation, unless that part is small.
-    pub(super) largest_part: Option<String>,
+    /// The partition and the blocks of the target's largest part, unless that part is small.
+    pub(super) largest_part: Option<(String, Range<u64>)>,
     pub(super) size: Size,
     pub(super) parts: usize,
     pub(super) candidate_rows: u64,
@@ -54,18 +54,26 @@ pub(super) struct Shown {
 
 impl Scope {
     pub(super) fn has(&self, partition: &str) -> bool {
-        self.partition == WHOLE_TABLE || self.partition == partition
+        self.only().is_none_or(|own| own == partition)
+    }
+
+    /// It is `None` for the whole table.
+    pub(super) fn only(&self) -> Option<&str> {
+        Some(self.partition.as_str()).filter(|id| *id != WHOLE_TABLE)
     }
 
     fn parts<'a>(&self, all: &'a Parts) -> &'a [Part] {
-        if self.partition == WHOLE_TABLE { &all.list } else { all.of(&self.partition) }
+        self.only().map_or(&all.list, |id| all.of(id))
     }
 }
 
 impl Shown {
-    /// They are in the order of their groups.
-    pub(super) fn all(step: &Comparing<'_, '_, impl RebuildPort>) -> Vec<Self> {
-        let (record, method, halvings) = (&step.run.record, step.method, step.copy.pace.most_halvings);
+    /// They are in the order of their groups. A partition is divided as it was for the `results` that it has.
+    pub(super) fn all<T>(
+        step: &Comparing<'_, '_, impl RebuildPort>,
+        results: &BTreeMap<Scope, T>,
+    ) -> Vec<Self> {
+        let (record, method, halvings) = (&step.run.record, step.method, step.effort(None).halvings);
         let groups_rows =
             method.mapping.new.merges_rows() && (method.criteria.regroups || halvings >= HALVINGS_FOR_FINAL);
         let mut all = Vec::new();
@@ -82,22 +90,29 @@ impl Shown {
             };
             for partition in partitions {
                 let whole = Self::of(step, Scope { group: linked.start, partition, keys: None });
-                if groups_rows {
-                    // The number of shares changes seldom while the table grows.
-                    let shares = (whole.size.rows << halvings).div_ceil(SHARE_ROWS).next_power_of_two();
-                    let scope =
-                        |share| Scope { keys: Some(Keys::Share { share, shares }), ..whole.scope.clone() };
-                    all.extend((0..shares).map(|share| Self { scope: scope(share), ..whole.clone() }));
-                } else {
-                    all.push(whole);
-                }
+                let earlier = results.range(&whole.scope..).next().map(|(scope, _)| scope);
+                let shares = match earlier
+                    .filter(|it| it.group == linked.start && it.partition == whole.scope.partition)
+                {
+                    Some(Scope { keys: Some(Keys::Share { shares, .. }), .. }) => *shares,
+                    None if groups_rows => {
+                        (whole.size.rows << halvings).div_ceil(step.run.request.threshold(SHARE_ROWS)).max(1)
+                    }
+                    _ => {
+                        all.push(whole);
+                        continue;
+                    }
+                };
+                let share =
+                    |keys| Self { scope: Scope { keys: Some(keys), ..whole.scope.clone() }, ..whole.clone() };
+                all.extend(Keys::shares(shares).map(share));
             }
         }
         all
     }
 
     fn of<P>(step: &Comparing<'_, '_, P>, scope: Scope) -> Self {
-        let only = Some(scope.partition.as_str()).filter(|id| *id != WHOLE_TABLE);
+        let only = scope.only();
         let mut digest = Canonical::new("rebuild-scope/v1");
         let (mut copied, mut parts, mut patches) = (Vec::new(), Both::<Vec<&Part>>::default(), 0);
         for at in read_together(&step.run.record, scope.group) {
@@ -119,14 +134,14 @@ impl Shown {
             parts.new.extend(scope.parts(new));
             copied.push(ends);
         }
-        let largest =
-            parts.old.iter().max_by_key(|part| part.bytes).filter(|part| part.bytes > SMALL_PART_BYTES);
+        let small_bytes = step.run.request.threshold(SMALL_PART_BYTES);
+        let largest = parts.old.iter().max_by_key(|part| part.bytes).filter(|part| part.bytes > small_bytes);
         Self {
             scope,
             copied,
             digest: digest.digest(),
             patches,
-            largest_part: largest.map(|part| Vec::from_iter(part.name.split('_').take(4)).join("_")),
+            largest_part: largest.map(|part| (part.partition.clone(), part.min_block..part.max_block + 1)),
             size: Size::of(parts.old.iter().chain(&parts.new).copied()),
             parts: parts.old.len() + parts.new.len(),
             candidate_rows: Size::of(parts.new.into_iter()).rows,
@@ -140,12 +155,16 @@ fn read_together(record: &Rebuild, group: usize) -> Range<usize> {
 }
 
 /// The first scope, and those after it that fit into the same query.
-pub(super) fn first_batch<'a>(due: &'a [&'a Shown], halvings: u32) -> &'a [&'a Shown] {
+pub(super) fn first_batch<'a>(
+    step: &Comparing<'_, '_, impl RebuildPort>,
+    due: &'a [&'a Shown],
+) -> &'a [&'a Shown] {
+    let (rows_max, halvings) = (step.run.request.threshold(ROWS_MAX), step.effort(None).halvings);
     let (mut rows, mut parts) = (0, 0);
     let fitting = due.iter().take_while(|it| {
         rows += it.size.rows;
         parts += it.parts;
-        it.scope.keys == due[0].scope.keys && rows <= ROWS_MAX >> halvings && parts <= PARTS_MAX >> halvings
+        it.scope.keys == due[0].scope.keys && rows <= rows_max >> halvings && parts <= PARTS_MAX >> halvings
     });
     &due[..fitting.count().max(1)]
 }
@@ -168,7 +187,7 @@ pub(super) async fn ask(
         keys: *keys,
         alive_at_seconds: step.as_of_ms / 1_000 + EXPIRY_MARGIN_SECONDS,
     };
-    let effort = step.copy.pace.effort(step.throttle(batch.iter().map(|it| it.size.bytes).sum()));
+    let effort = step.effort(step.throttle(batch.iter().map(|it| it.size.bytes).sum()));
     let reader = Reader { port: step.run.port, method: step.method, server: step.copiers[*group].server };
     reader.compare(Comparison::Merged(query), effort).await
 }

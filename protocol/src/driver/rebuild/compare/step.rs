@@ -1,9 +1,9 @@
 //! What both ways of comparing share while they work on one snapshot.
 
 use crate::driver::rebuild::copier::Copier;
-use crate::driver::rebuild::copy::CopyState;
+use crate::driver::rebuild::copy::{CopyState, Work};
 use crate::driver::rebuild::failure::Failure;
-use crate::driver::rebuild::port::RebuildPort;
+use crate::driver::rebuild::port::{Effort, RebuildPort};
 use crate::driver::rebuild::run::Run;
 use crate::driver::rebuild::stop::waits;
 use crate::rebuild::changes::Partitions;
@@ -65,7 +65,7 @@ impl<'a, 'r, P: RebuildPort> Comparing<'a, 'r, P> {
     /// Whether reading so much would hardly prolong a pause. What the pause has to copy anyway is also compared in it.
     pub(super) fn is_little(&self, bytes: u64) -> bool {
         self.copy.pace.estimate_ms(bytes.saturating_sub(4 * self.copy.tail_bytes))
-            <= self.run.request.max_pause_ms / 10
+            <= self.run.request.threshold(self.run.request.max_pause_ms / 10)
     }
 
     /// Ends a pause in which there is too much to read. The comparison then catches up before the next one.
@@ -81,8 +81,17 @@ impl<'a, 'r, P: RebuildPort> Comparing<'a, 'r, P> {
         self.run.throttle().filter(|_| !self.is_little(bytes))
     }
 
+    pub(super) fn effort(&self, bytes_per_second: Option<u64>) -> Effort {
+        self.copy.pace.effort(Work::Comparison, bytes_per_second)
+    }
+
     pub(super) fn failed(&mut self, group: usize, failure: Failure) -> Finding {
-        self.copy.pace.failed("the comparison of the two tables", self.copiers[group].server, failure)
+        self.copy.pace.failed(
+            Work::Comparison,
+            "the comparison of the two tables",
+            self.copiers[group].server,
+            failure,
+        )
     }
 }
 

@@ -1,9 +1,10 @@
 //! Compares tables whose rows add up over their parts. No row is selected by its block, so a partition is judged only while all
 //! its rows are copied. For one that gets inserts, that is in the pause.
 
-use super::part_sums::{Batch, PartSums};
+use super::part_sums::{self, Batch, PartSums};
 use super::step::{Comparing, Difference, Progress, WHOLE_TABLE};
 use crate::driver::rebuild::copier::Copier;
+use crate::driver::rebuild::copy::Work;
 use crate::driver::rebuild::failure::hidden_rows;
 use crate::driver::rebuild::port::RebuildPort;
 use crate::driver::rebuild::reader::Reader;
@@ -57,7 +58,7 @@ impl Totals {
     async fn read(&mut self, step: &mut Comparing<'_, '_, impl RebuildPort>) -> Step<Batch> {
         let (run, copiers) = (step.run, step.copiers);
         (0..copiers.len()).for_each(|at| _ = self.0.entry(at).or_default());
-        let max_rows = run.request.max_chunk_rows.filter(|_| !step.is_paused());
+        let limit = part_sums::limit(run.request, run.request.max_chunk_rows.filter(|_| !step.is_paused()));
         let mut reads = Vec::new();
         for ((&at, group), copier) in self.0.iter_mut().zip(copiers) {
             let mut tables = sources(step.method, copier);
@@ -67,13 +68,16 @@ impl Totals {
             let mut all =
                 Vec::from_iter(group.sources.values_mut().chain([&mut group.candidate]).zip(tables));
             all.retain(|(sums, (_, table))| sums.sums(&table.parts).is_none());
+            for (sums, (_, table)) in &mut all {
+                sums.follow(run.port, copier.server, table).await?;
+            }
             let bytes = all.iter().map(|(sums, (_, table))| sums.unread_bytes(&table.parts)).sum();
             step.check_time(bytes)?;
             let shared = step.throttle(bytes).map(|rate| rate.div_ceil(all.len().max(1) as u64));
-            let effort = step.copy.pace.effort(shared);
+            let effort = step.effort(shared);
             reads.extend(all.into_iter().map(|(sums, (method, table))| async move {
                 let reader = Reader { port: run.port, method, server: copier.server };
-                (at, table, sums.read(&reader, table, run.record.started_seconds, max_rows, effort).await)
+                (at, table, sums.read(&reader, table, run.record.started_seconds, limit, effort).await)
             }));
         }
         let mut all = Batch::Last;
@@ -83,6 +87,7 @@ impl Totals {
                 Batch::More => all = Batch::More,
                 Batch::Last => {}
             }
+            step.copy.pace.succeeded(Work::Comparison);
         }
         Ok(all)
     }

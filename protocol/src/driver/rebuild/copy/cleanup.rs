@@ -2,35 +2,34 @@
 //!
 //! A DELETE counts as done only when a query finds none of its rows, so it does not matter what became of the statement.
 
+use super::doubts::Doubts;
+use super::pace::Work;
 use super::round::Round;
+use super::setback::correct;
 use crate::driver::rebuild::copier::Copier;
-use crate::driver::rebuild::failure::done;
+use crate::driver::rebuild::failure::{done, result_of};
 use crate::driver::rebuild::port::{Change, Deletion, Question, RebuildPort, Tally};
-use crate::driver::rebuild::run::Run;
-use crate::driver::rebuild::stop::{Step, Stop, waits};
+use crate::driver::rebuild::stop::{Step, waits};
 use crate::observation::parts::Parts;
 use crate::observation::rebuild::Both;
-use crate::rebuild::changes;
-use crate::rebuild::changes::{Partitions, Replay, is_candidate_intact, may_miss_expired_rows};
-use crate::rebuild::method::Method;
+use crate::rebuild::changes::{Partitions, is_candidate_intact, may_miss_expired_rows};
+use crate::rebuild::chunk::Size;
+use crate::rebuild::method::{Method, Unit};
+use crate::rebuild::replay::{Outcome, Replay, mutations_since};
 use crate::rebuild::tails::Tails;
+use crate::rebuild::{bulk, changes, tails};
 use crate::record::rebuild::{Group, Rebuild, Stage};
-use crate::types::code::ErrorCode;
-use crate::types::finding::Finding;
 use crate::types::rule::Rule;
 use std::collections::BTreeMap;
 use std::ops::Range;
-
-/// The rebuild fails when the copy is set back this often without getting further than before.
-const SETBACKS_MAX: usize = 10;
 
 #[derive(Debug, Clone, Default)]
 pub(in crate::driver::rebuild) struct Cleaner {
     /// Each group's source, as it was when the candidate last agreed with it.
     agreed: BTreeMap<usize, Parts>,
-    setbacks: usize,
-    /// The fewest rows that were left to copy at a setback, which shows whether the copy gets further.
-    rows_left: Option<u64>,
+    pub(in crate::driver::rebuild) doubts: Doubts,
+    /// Why the candidate has not got a lightweight DELETE as such. It is a warning for the status.
+    pub(in crate::driver::rebuild) cannot_mask: Option<String>,
 }
 
 /// Whether each candidate should have exactly the rows below its watermarks, because the next round would have nothing to delete.
@@ -50,6 +49,7 @@ fn is_clean(group: &Group, method: &Method, copier: &Copier<'_>) -> bool {
         && group.unproved(new).is_empty()
         && is_candidate_intact(group, method, new)
         && group.sliced.is_none()
+        && !changes::is_replacing(group, old)
         && changes::mixed(group, method, old).is_empty()
         && (method.only_compares || changes::changed(group, old, None, 0).is_empty())
         && !may_miss_expired_rows(group, method, copier.tables.old.parts.last_mutation)
@@ -63,11 +63,11 @@ impl Cleaner {
         tails: &mut [Tails],
     ) -> Step<bool> {
         let (method, copiers) = (round.method, round.copiers);
-        let mut conditions = Vec::new();
+        let mut replays = Vec::new();
         for (at, copier) in copiers.iter().enumerate() {
             let linked = round.run.record.linked(at);
             if !is_candidate_intact(&round.run.record.groups[at], method, copier.parts().new) {
-                self.correct(round.run, linked.clone(), "a change of the candidate", changes::void_all)?;
+                correct(round.run, linked.clone(), "a change of the candidate", changes::void_all)?;
             }
             let group = &round.run.record.groups[at];
             if group.ledger.is_none()
@@ -76,57 +76,136 @@ impl Cleaner {
                     .iter()
                     .any(|(id, done)| done.end > 0 && method.of_partition(id).feed.is_some())
             {
-                self.correct(round.run, linked.clone(), "an upgrade of the operator", changes::void_all)?;
+                correct(round.run, linked.clone(), "an upgrade of the operator", changes::void_all)?;
             }
-            let groups = &mut round.run.record.groups;
-            let parts = Vec::from_iter(copiers[linked.clone()].iter().map(Copier::parts));
-            let has_lost_slices = changes::undo_lost_slices(&mut groups[linked.clone()], method, &parts);
-            round.pace.lost_slices += u32::from(has_lost_slices);
-            let mixed = changes::mixed(&groups[at], method, &copier.source);
-            tails[at].overruns += u32::from(!mixed.is_empty());
-            changes::void(&mut groups[linked], method, &mixed);
-            conditions.push(self.follow_source(round, at).await?);
+            self.follow_merges(round, at, &mut tails[at]);
+            let replay = self.follow_source(round, at).await?;
+            if replay.is_some() && is_too_large_for_the_pause(round, copier) {
+                return Err(waits(
+                    Rule::Y3,
+                    "the target has had a DELETE, which the candidate must repeat first",
+                )
+                .into());
+            }
+            replays.push(replay);
         }
         let mut deletes = Vec::new();
-        for (at, condition) in conditions.into_iter().enumerate() {
+        for (at, replay) in replays.into_iter().enumerate() {
             let (Both { old, new }, group) = (copiers[at].parts(), &round.run.record.groups[at]);
-            let partitions = group.proved.iter().flat_map(|it| it.void.clone()).collect();
-            let deletion = Deletion { blocks: group.unproved(new), partitions, condition };
-            let is_done = deletion == Deletion::default()
-                || ask(round, at, Question::Undeleted(deletion.clone())).await?.is_empty();
-            let group = &mut round.run.record.groups[at];
-            if is_done {
-                group.copied.iter_mut().for_each(|(id, watermark)| watermark.accept(old, id));
-                group.accept_candidate(new);
-                if !method.criteria.target_expiry.is_empty() {
-                    group.followed_mutation =
-                        group.followed_mutation.max(copiers[at].tables.old.parts.last_mutation);
-                }
-                self.agreed.insert(at, old.clone());
-            } else {
-                group.proved.get_or_insert_default().is_deleting = true;
-                deletes.push((at, Change::Delete(deletion)));
+            let mut deletion = uncounted_rows(group, new);
+            if group.copied.is_empty() {
+                self.doubts.add_group(at);
             }
+            self.doubts.add(at, &deletion.partitions);
+            let masks = replay.as_ref().is_some_and(|it| it.is_lightweight) && self.can_mask(round);
+            let repeated = Deletion { condition: replay.map(|it| it.condition.new), ..Deletion::default() };
+            if !masks {
+                deletion.condition.clone_from(&repeated.condition);
+            }
+            // A lightweight DELETE is a statement of its own, which follows in the next round.
+            let change = if has_rows(round, at, &deletion).await? {
+                Some(Change::Delete(deletion))
+            } else if masks && has_rows(round, at, &repeated).await? {
+                Some(Change::Mask(repeated))
+            } else {
+                None
+            };
+            let group = &mut round.run.record.groups[at];
+            if let Some(change) = change {
+                group.proved.get_or_insert_default().is_deleting = true;
+                deletes.push((at, change));
+                continue;
+            }
+            group.accept_target(old);
+            group.accept_candidate(new);
+            if !method.criteria.target_expiry.is_empty() {
+                group.followed_mutation =
+                    group.followed_mutation.max(copiers[at].tables.old.parts.last_mutation);
+            }
+            self.agreed.insert(at, old.clone());
         }
         if deletes.is_empty() {
             return Ok(false);
         }
-        let groups = Vec::from_iter(deletes.iter().map(|(at, _)| *at));
+        self.send(round, deletes).await.map(|()| true)
+    }
+
+    async fn send(
+        &mut self,
+        round: &mut Round<'_, '_, impl RebuildPort>,
+        deletes: Vec<(usize, Change)>,
+    ) -> Step<()> {
+        let sent =
+            Vec::from_iter(deletes.iter().map(|(at, change)| (*at, matches!(change, Change::Mask(_)))));
         let orders = round.record(deletes).await?;
-        for (at, outcome) in groups.into_iter().zip(round.run.journal.send(orders).await?) {
+        for ((at, masks), outcome) in sent.into_iter().zip(round.run.journal.send(orders).await?) {
             round.answered(at, outcome);
-            done("ALTER TABLE … DELETE on the candidate", &copiers[at].server.label, outcome)?;
+            let server = &round.copiers[at].server.label;
+            match result_of(outcome) {
+                Err(error) if masks && !error.is_transient() => self.stop_masking(
+                    round,
+                    &format!("it failed on {server} with {error}; the rebuildUser needs ALTER UPDATE for it, which `grants` prints"),
+                ),
+                _ => done("a DELETE on the candidate", server, outcome)?,
+            }
         }
-        Ok(true)
+        Ok(())
+    }
+
+    fn can_mask(&mut self, round: &mut Round<'_, '_, impl RebuildPort>) -> bool {
+        if round.method.mapping.new.forbids_masks && self.cannot_mask.is_none() {
+            self.stop_masking(round, "the new table has a projection");
+        }
+        self.cannot_mask.is_none()
+    }
+
+    fn stop_masking<P>(&mut self, round: &mut Round<'_, '_, P>, why: &str) {
+        let warning = format!(
+            "a lightweight DELETE is repeated as an ALTER DELETE, which rewrites whole parts, because {why}"
+        );
+        if self.cannot_mask.replace(warning.clone()).is_none() {
+            round.run.view.warnings.push(warning);
+        }
+    }
+
+    /// Takes back the rows that a merge has moved out of a sliced part, or combined with rows that are not copied.
+    fn follow_merges(&mut self, round: &mut Round<'_, '_, impl RebuildPort>, at: usize, tails: &mut Tails) {
+        let (method, linked, own) = (round.method, round.run.record.linked(at), round.copiers[at].parts());
+        let (request, is_paused) = (round.run.request, round.run.record.stage == Stage::Paused);
+        let groups = &mut round.run.record.groups;
+        let parts = Vec::from_iter(round.copiers[linked.clone()].iter().map(Copier::parts));
+        let small_bytes = request.threshold(changes::SMALL_PARTITION_BYTES);
+        let mut repeated =
+            changes::undo_lost_slices(&mut groups[linked.clone()], method, &parts, small_bytes);
+        round.pace.lost_slices += u32::from(!repeated.is_empty());
+
+        let mixed = changes::mixed(&groups[at], method, own.old);
+        let is_too_large_to_leave = |id: &String| {
+            let left =
+                tails.start(own.old, id, method.of_partition(id).unit, request.threshold(tails::BYTES));
+            left.is_none_or(|start| start >= groups[at].watermark(id).end)
+        };
+        let has_overrun = mixed.iter().any(is_too_large_to_leave);
+        let in_the_bulk = bulk::undo_mixed_tails(&mut groups[at], method, own, mixed);
+        tails.overruns += u32::from(has_overrun || !in_the_bulk.is_empty());
+        changes::copy_again(&mut groups[linked], method, own.old, &in_the_bulk, small_bytes);
+        if let Some(id) = in_the_bulk.first().filter(|_| !is_paused) {
+            round.run.view.setback =
+                Some(format!("an insert into partition {id} whose rows combine with copied ones"));
+        }
+        repeated.extend(in_the_bulk);
+        // In a Replacing table, the merge may have expired a new row together with the copied one that it has replaced.
+        repeated.retain(|id| method.unit == Unit::Part && groups[at].watermark(id).replacing > 0);
+        self.doubts.add(at, &repeated);
     }
 
     /// Voids the partitions whose rows have changed in the source since they were copied. If DELETEs explain the change and the
-    /// candidate can repeat them, it gives their condition instead.
+    /// candidate can repeat them, it gives those instead.
     async fn follow_source(
         &mut self,
         round: &mut Round<'_, '_, impl RebuildPort>,
         at: usize,
-    ) -> Step<Option<String>> {
+    ) -> Step<Option<Replay>> {
         let (reader, Copier { server, tables, source }) = (round.reader(at), &round.copiers[at]);
         let group = &mut round.run.record.groups[at];
         let mut changed = changes::changed(group, source, self.agreed.get(&at), server.now_seconds());
@@ -135,7 +214,7 @@ impl Cleaner {
             return Ok(None);
         }
         let finished = reader.port.finished_mutations(&server.uuid, &tables.old.name).await?;
-        let mut condition = None;
+        let mut repeated = None;
         if let Some(replay) = Replay::of(group, reader.method, tables.old, &changed, &finished) {
             match reader.try_expression(&replay.condition.old).await {
                 Ok(()) => {
@@ -143,17 +222,22 @@ impl Cleaner {
                         watermark.is_inferred |= replay.explained.contains(id);
                     }
                     changed = &changed - &replay.explained;
-                    condition = Some(replay.condition.new);
+                    if replay.outcome == Outcome::Doubtful {
+                        self.doubts.add(at, &replay.explained);
+                        self.doubts.cause =
+                            Some("a DELETE that may select other rows in each table".to_owned());
+                    }
+                    repeated = Some(replay);
                 }
                 Err(error) if error.is_transient() => return Err(reader.refused(error).into()),
                 Err(_) => {}
             }
         }
-        let is_unrepeated = misses_rows && condition.is_none();
+        let is_unrepeated = misses_rows && repeated.is_none();
         if changed.is_empty() && !is_unrepeated {
-            return Ok(condition);
+            return Ok(repeated);
         }
-        let mutations = changes::mutations_since(group, reader.method, &changed, &finished);
+        let mutations = mutations_since(group, reader.method, &changed, &finished);
         let has_deleted = mutations.iter().any(|it| it.deletes().is_some());
         let is_mutated = |id: &String| source.mutations.get(id) > Some(&group.watermark(id).mutation);
         let cause = if has_deleted {
@@ -170,44 +254,29 @@ impl Cleaner {
         {
             changed.extend(with_expired_rows(round, linked.clone()).await?);
         }
-        self.correct(round.run, linked, cause, |groups| changes::void(groups, reader.method, &changed))?;
-        Ok(condition)
+        correct(round.run, linked, cause, |groups| changes::void(groups, reader.method, &changed))?;
+        Ok(repeated)
     }
+}
 
-    /// Lets `void` take back proved rows of these groups. If it does, the copy is set back.
-    pub(in crate::driver::rebuild) fn correct<P>(
-        &mut self,
-        run: &mut Run<'_, P>,
-        linked: Range<usize>,
-        cause: &str,
-        void: impl FnOnce(&mut [Group]),
-    ) -> Step<()> {
-        let record = &mut run.record;
-        let mut groups = record.groups[linked.clone()].to_vec();
-        void(&mut groups);
-        if groups.iter().zip(&record.groups[linked.clone()]).any(|(now, before)| now.copied != before.copied)
-        {
-            outside_of_a_pause(record)?;
-            let is_further =
-                record.stage == Stage::Proved || self.rows_left.is_none_or(|best| run.view.rows_left < best);
-            if is_further {
-                self.rows_left = Some(run.view.rows_left);
-                self.setbacks = 0;
-            }
-            self.setbacks += 1;
-            run.view.setback = Some(cause.to_owned());
-            record.set_back();
-        }
-        record.groups.splice(linked, groups);
-        // One mutation sets every shard back.
-        if self.setbacks > SETBACKS_MAX * record.groups.len() {
-            let message = format!(
-                "the copy did not catch up in {SETBACKS_MAX} tries, and the target is as it was: its copied rows keep changing, last through {cause}; stop UPDATEs, and DELETEs that the candidate cannot repeat"
-            );
-            return Err(Stop::Fail(Rule::Y3.blocks(ErrorCode::CandidateNotConverged, message)));
-        }
-        Ok(())
-    }
+/// A DELETE may have to read the whole table, and the writers would wait for that in vain.
+fn is_too_large_for_the_pause<P>(round: &Round<'_, '_, P>, copier: &Copier<'_>) -> bool {
+    let (request, bytes) = (round.run.request, Size::of(copier.source.list.iter()).bytes);
+    round.run.record.stage == Stage::Paused
+        && round.pace.estimate_ms(bytes) > request.threshold(request.max_pause_ms)
+}
+
+/// The candidate's rows that are not proved, or were voided.
+fn uncounted_rows(group: &Group, new: &Parts) -> Deletion {
+    let (partitions, tails) =
+        group.proved.as_ref().map(|it| (it.void.clone(), it.void_tails.clone())).unwrap_or_default();
+    let bulk = group.bulk.as_ref().filter(|_| !tails.is_empty());
+    let tail_blocks = bulk.map(|it| new.blocks_from(&it.candidate_ends)).unwrap_or_default();
+    Deletion { blocks: group.unproved(new), partitions, tails, tail_blocks, condition: None }
+}
+
+async fn has_rows(round: &mut Round<'_, '_, impl RebuildPort>, at: usize, rows: &Deletion) -> Step<bool> {
+    Ok(*rows != Deletion::default() && !ask(round, at, Question::Undeleted(rows.clone())).await?.is_empty())
 }
 
 /// The partitions in which the candidates of these groups may have rows that the target's TTL has deleted.
@@ -227,14 +296,9 @@ async fn with_expired_rows(
     Ok(partitions)
 }
 
-fn outside_of_a_pause(record: &Rebuild) -> Result<(), Finding> {
-    if record.stage == Stage::Paused {
-        return Err(waits(Rule::Y3, "copied rows have changed, and have to be copied again"));
-    }
-    Ok(())
-}
-
 async fn ask(round: &mut Round<'_, '_, impl RebuildPort>, at: usize, question: Question) -> Step<Vec<Tally>> {
-    let answer = round.reader(at).read(question, round.pace.effort(None)).await;
-    Ok(answer.map_err(|it| round.pace.failed("a query of the candidate", round.copiers[at].server, it))?)
+    let answer = round.reader(at).read(question, round.pace.effort(Work::Copy, None)).await;
+    Ok(answer.map_err(|it| {
+        round.pace.failed(Work::Copy, "a query of the candidate", round.copiers[at].server, it)
+    })?)
 }

@@ -4,7 +4,7 @@
 //! pause reads only the keys of the newest parts.
 
 use super::keys::queries;
-use super::pace::Pace;
+use super::pace::{Pace, Work};
 use crate::driver::rebuild::copier::{Copier, members};
 use crate::driver::rebuild::pair::{Pair, sync_all};
 use crate::driver::rebuild::port::{Question, RebuildPort, Tally};
@@ -124,7 +124,7 @@ impl Comparison {
             let start = |id: &String| judged.and_then(|it| it.get(id)).copied().unwrap_or(0);
             let ranges = Ranges::from_iter(old.ends.iter().map(|(id, end)| (id.clone(), start(id)..*end)));
             let new_rows = Size::of(ranges.iter().flat_map(|(id, range)| old.within(id, range))).rows;
-            let effort = pace.effort(run.throttle().filter(|_| judged.is_none()));
+            let effort = pace.effort(Work::Scan, run.throttle().filter(|_| judged.is_none()));
             // The first query also reads this shard's sources, whose results may be on other shards.
             if new_rows == 0 && (judged.is_some() || all_shards.is_none()) {
                 continue;
@@ -134,7 +134,7 @@ impl Comparison {
                 read.iter().map(|it| it.tables.old.parts.rows() + it.tables.new.parts.rows()).sum();
             let (reader, now_seconds) =
                 (Reader { port: run.port, method, server: copier.server }, copier.server.now_seconds());
-            for keys in queries(judged.map(|_| new_rows), all_rows, effort) {
+            for keys in queries(run.request, judged.map(|_| new_rows), all_rows, effort) {
                 let ask = |across| {
                     reader.read(Question::Lost { ranges: ranges.clone(), keys, now_seconds, across }, effort)
                 };
@@ -147,9 +147,10 @@ impl Comparison {
                     self.reach = Reach::Denied;
                     answer = ask(None).await;
                 }
-                found.extend(
-                    answer.map_err(|it| pace.failed("the comparison with the target", copier.server, it))?,
-                );
+                found.extend(answer.map_err(|it| {
+                    pace.failed(Work::Scan, "the comparison with the target", copier.server, it)
+                })?);
+                pace.succeeded(Work::Scan);
             }
         }
         Ok(found)

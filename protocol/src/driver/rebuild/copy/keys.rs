@@ -1,14 +1,16 @@
 //! Y-11: scans the keys of all uncopied rows before any of them is copied. Merges only remove rows, so the copy then finds no
 //! row that the scan has not seen.
 
+use super::pace::Work;
 use super::round::Round;
 use crate::driver::rebuild::copier::Copier;
 use crate::driver::rebuild::failure::Failure;
 use crate::driver::rebuild::port::{Effort, Keys, Question, RebuildPort};
 use crate::driver::rebuild::reader::Reader;
+use crate::driver::rebuild::request::Request;
 use crate::driver::rebuild::stop::{Step, Stop};
-use crate::observation::parts::Ends;
-use crate::rebuild::chunk::{ByShard, Chunk, border_below};
+use crate::observation::parts::{Ends, Parts};
+use crate::rebuild::chunk::{ByShard, Chunk, Ranges, border_below};
 use crate::rebuild::identity::Scan;
 use crate::record::rebuild::Group;
 use futures_util::future::join_all;
@@ -17,14 +19,22 @@ use futures_util::future::join_all;
 const FEW_ROWS: u64 = 1 << 20;
 /// Otherwise one query takes a share of the keys with about this many rows, and spills them to disk.
 const SHARE_ROWS: u64 = 128 << 20;
+/// A query lists its partitions.
+const PARTITIONS_MAX: usize = 1_000;
 
 /// The scans of one group.
 struct Search {
     group: usize,
-    /// The uncopied rows. Each is compared with all rows below `ends`.
+    /// The uncopied rows.
     rows: Chunk,
+    queries: Vec<Query>,
+}
+
+/// It compares the rows in `ranges` that have these keys with all rows below `ends`.
+struct Query {
+    ranges: Ranges,
     ends: ByShard,
-    queries: Vec<Keys>,
+    keys: Keys,
     effort: Effort,
 }
 
@@ -55,7 +65,7 @@ pub(super) async fn scan(
         }
     }
     // Across shards, shares cover the rows of every group. The first search runs them, so that its failure is seen first.
-    let bulk = searches.iter().position(|it| it.queries != [Keys::OfNewRows]);
+    let bulk = searches.iter().position(|it| it.queries.iter().any(|query| query.keys != Keys::OfNewRows));
     if let Some(at) = bulk.filter(|_| method.variant.crosses_shards()) {
         searches.swap(0, at);
         searches[1..].iter_mut().for_each(|it| it.queries.clear());
@@ -68,7 +78,9 @@ pub(super) async fn scan(
     for (Search { group, rows, .. }, result) in searches.into_iter().zip(results) {
         let Copier { server, source, .. } = &copiers[group];
         match result {
-            Err(failure) => return Err(round.failed("the scan of the keys", group, &rows, failure).await),
+            Err(failure) => {
+                return Err(round.failed(Work::Scan, "the scan of the keys", group, &rows, failure).await);
+            }
             Ok(Some(scan)) => {
                 // A row may seem uncancelled only because a merge or a DELETE has just taken its partner away.
                 let snapshot = round.run.snapshot().await;
@@ -81,6 +93,7 @@ pub(super) async fn scan(
                 }
             }
             Ok(None) => {
+                round.pace.succeeded(Work::Scan);
                 for (id, range) in rows.ranges {
                     let watermark = round.run.record.groups[group].copied.entry(id.clone()).or_default();
                     watermark.scanned = range.end;
@@ -93,12 +106,28 @@ pub(super) async fn scan(
 }
 
 /// The queries that cover the keys of so many new rows, or else those of all rows.
-pub(super) fn queries(new_rows: Option<u64>, all_rows: u64, effort: Effort) -> Vec<Keys> {
-    if new_rows.is_some_and(|rows| rows <= FEW_ROWS >> effort.halvings) {
+pub(super) fn queries(request: &Request, new_rows: Option<u64>, all_rows: u64, effort: Effort) -> Vec<Keys> {
+    if new_rows.is_some_and(|rows| rows <= request.threshold(FEW_ROWS) >> effort.halvings) {
         return vec![Keys::OfNewRows];
     }
-    let shares = all_rows.div_ceil(SHARE_ROWS) << effort.halvings.min(4);
-    (0..shares).map(|share| Keys::Share { share, shares }).collect()
+    Keys::shares(all_rows.div_ceil(request.threshold(SHARE_ROWS)) << effort.halvings).collect()
+}
+
+/// Divides these rows into batches of whole partitions, each of which one query can take unless it is a single partition.
+fn by_partition(rows: &Chunk, source: &Parts, rows_max: u64) -> Vec<Ranges> {
+    let (mut batches, mut batch_rows) = (Vec::<Ranges>::new(), 0);
+    for (id, range) in &rows.ranges {
+        let own_rows = source.rows_below(id, range.end);
+        batch_rows += own_rows;
+        match batches.last_mut().filter(|it| batch_rows <= rows_max && it.len() < PARTITIONS_MAX) {
+            Some(batch) => _ = batch.insert(id.clone(), range.clone()),
+            None => {
+                batches.push([(id.clone(), range.clone())].into());
+                batch_rows = own_rows;
+            }
+        }
+    }
+    batches
 }
 
 impl Search {
@@ -122,23 +151,41 @@ impl Search {
             [(0, reached(at))].into()
         };
         let has_begun = group.copied.values().any(|done| done.end > 0) || parts.new.rows() > 0;
-        let all_rows = round.copiers[round.run.record.linked(at)].iter().map(|it| it.source.rows()).sum();
-        let mut effort = round.pace.effort(round.run.throttle());
-        let queries = queries(has_begun.then(|| rows.new_rows(group, parts.old)), all_rows, effort);
-        if queries == [Keys::OfNewRows] {
-            // Its reads do not shrink with the new rows, so under a limit the copy might never catch up.
-            effort.bytes_per_second = None;
+        let (request, effort) = (round.run.request, round.pace.effort(Work::Scan, round.run.throttle()));
+        let plan = |ranges: Ranges, ends: ByShard, all_rows: u64| {
+            let own = Chunk { ranges, ..Chunk::default() };
+            let each = queries(request, has_begun.then(|| own.new_rows(group, parts.old)), all_rows, effort);
+            each.into_iter().map(move |keys| {
+                // The reads for a few keys do not shrink with the new rows, so under a limit the copy might never catch up.
+                let bytes_per_second = effort.bytes_per_second.filter(|_| keys != Keys::OfNewRows);
+                let effort = Effort { bytes_per_second, ..effort };
+                Query { ranges: own.ranges.clone(), ends: ends.clone(), keys, effort }
+            })
+        };
+        // Each query would read all of a candidate that has other partitions.
+        let can_divide =
+            round.method.scans_each_partition_alone() && (round.method.keeps_partitions() || !has_begun);
+        let mut queries = Vec::new();
+        if can_divide {
+            for ranges in by_partition(&rows, parts.old, request.threshold(SHARE_ROWS) >> effort.halvings) {
+                let ends = Ends::from_iter(ranges.iter().map(|(id, range)| (id.clone(), range.end)));
+                let all_rows = ends.iter().map(|(id, end)| parts.old.rows_below(id, *end)).sum();
+                queries.extend(plan(ranges, [(0, ends)].into(), all_rows));
+            }
+        } else {
+            let all_rows = round.copiers[round.run.record.linked(at)].iter().map(|it| it.source.rows()).sum();
+            queries.extend(plan(rows.ranges.clone(), ends, all_rows));
         }
-        Self { group: at, rows, ends, queries, effort }
+        Self { group: at, rows, queries }
     }
 
     /// Gives the first scan that finds rows.
     async fn run<'a>(&self, reader: Reader<'a, impl RebuildPort>) -> Result<Option<&'a Scan>, Failure> {
-        for keys in self.queries.iter().copied() {
+        for Query { ranges, ends, keys, effort } in &self.queries {
             for scan in &reader.method.scans {
-                let (ranges, ends) = (self.rows.ranges.clone(), self.ends.clone());
-                let question = Question::Scan { scan: scan.clone(), ranges, ends, keys };
-                if !reader.read(question, self.effort).await?.is_empty() {
+                let (ranges, ends) = (ranges.clone(), ends.clone());
+                let question = Question::Scan { scan: scan.clone(), ranges, ends, keys: *keys };
+                if !reader.read(question, *effort).await?.is_empty() {
                     return Ok(Some(scan));
                 }
             }

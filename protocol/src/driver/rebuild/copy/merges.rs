@@ -8,6 +8,7 @@ use crate::driver::rebuild::run::Run;
 use crate::driver::rebuild::settings;
 use crate::driver::rebuild::stop::{Step, waits};
 use crate::observation::rebuild::{Table, TableSnapshot};
+use crate::rebuild::bulk::undo_all_tails;
 use crate::record::rebuild::{Group, Stage};
 use crate::sql::marks::Mark;
 use crate::types::rule::Rule;
@@ -22,6 +23,8 @@ pub(super) struct Merges {
     /// The pile that merges do not reduce.
     settled: usize,
     rest: Option<Rest>,
+    /// A round has caught up since the tails were last deleted for a rest.
+    pub(super) has_all_tails: bool,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -32,23 +35,38 @@ struct Rest {
 }
 
 impl Merges {
-    /// True if it had to set the mark. It waits while the copy rests.
+    /// It is true if the round needs a new snapshot. It waits while the copy rests.
     pub(super) async fn hold(
         &mut self,
         run: &mut Run<'_, impl RebuildPort>,
         snapshot: &TableSnapshot,
     ) -> Step<bool> {
         let pairs = Pair::all(&run.record.names, snapshot)?;
-        let is_proved = |(group, it): (&Group, Copier<'_>)| group.unproved(it.parts().new).is_empty();
+        let is_proved = |(group, it): (&Group, Copier<'_>)| {
+            group.unproved(it.parts().new).is_empty()
+                && group.proved.iter().all(|it| it.void_tails.is_empty())
+        };
         let is_proved = run.record.groups.iter().zip(Copier::all(&run.record, snapshot)?).all(is_proved);
         let pile = pairs.iter().map(|pair| pile(pair.tables.new)).max().unwrap_or(0);
         let rests = is_proved && run.record.stage != Stage::Paused && self.needs_rest(pile, run.now_ms());
+        if rests && run.record.groups.iter().any(|it| it.bulk.is_some()) {
+            // Merged tails could not be deleted any more. Those that pile up before the copy has caught up would do so again.
+            if std::mem::take(&mut self.has_all_tails) {
+                run.record.groups.iter_mut().for_each(undo_all_tails);
+                return Ok(true);
+            }
+            run.record.groups.iter_mut().for_each(|group| group.bulk = None);
+        }
         let candidates = pairs.iter().map(Pair::candidate).collect();
         let was_altered = settings::set(run, Mark::Hold, !rests, candidates).await?;
         if rests {
             return Err(waits(Rule::Y2, "waiting for the candidate's parts to merge").into());
         }
         Ok(was_altered)
+    }
+
+    pub(super) fn is_rest_due(&self) -> bool {
+        self.rest.is_some()
     }
 
     fn needs_rest(&mut self, pile: usize, now_ms: u64) -> bool {

@@ -1,6 +1,7 @@
 //! Y-2, Y-3, Y-5, Y-11: copies the rows in rounds, on all replica groups at once. [`CopyState::round`] lists its steps.
 
 mod cleanup;
+mod doubts;
 mod history;
 mod keys;
 mod merges;
@@ -9,6 +10,7 @@ mod order;
 mod pace;
 mod policies;
 mod round;
+mod setback;
 mod transfer;
 
 use super::copier::Copier;
@@ -19,6 +21,7 @@ use crate::observation::parts::Ends;
 use crate::rebuild::chunk::{ByShard, Chunk, Size, border_below, left};
 use crate::rebuild::method::Method;
 use crate::rebuild::tails::Tails;
+use crate::rebuild::{bulk, tails};
 use crate::record::rebuild::{Group, Stage};
 use cleanup::Cleaner;
 pub(super) use cleanup::is_comparable;
@@ -27,7 +30,9 @@ use merges::Merges;
 use numbering::Numbering;
 use order::Waiting;
 use pace::Pace;
+pub(super) use pace::Work;
 use round::{Round, fetch_committed, wait_for_unanswered, without_mutations};
+pub(super) use setback::correct;
 
 /// What the copy keeps between rounds. None of it is needed to trust a row.
 #[derive(Debug, Clone, Default)]
@@ -69,7 +74,7 @@ impl CopyState {
         }
         show_progress(run, &self.pace, &copiers);
         wait_for_unanswered(&mut run.record, &first)?;
-        let is_outdated = self.numbering.prepare(run, method, &first, &mut self.cleaner).await?;
+        let is_outdated = self.numbering.prepare(run, method, &first).await?;
         if self.merges.hold(run, &first).await? || is_outdated {
             return Ok(RoundEnd::Behind);
         }
@@ -78,12 +83,12 @@ impl CopyState {
         let snapshot = without_mutations(run, first).await?;
         let copiers = &Copier::all(&run.record, &snapshot)?;
         let round = &mut Round { taken_ms: run.now_ms(), run, pace: &mut self.pace, method, copiers };
-        if self.cleaner.delete_unproved(round, &mut self.tails).await? {
+        if self.cleaner.delete_unproved(round, &mut self.tails).await? || self.merges.is_rest_due() {
             return Ok(RoundEnd::Behind);
         }
         let committed = goals.clone();
         let mut tail_bytes = leave_the_tails(round, &self.tails, &mut goals);
-        let mut end = RoundEnd::CaughtUp;
+        let (mut end, has_tails) = (RoundEnd::CaughtUp, bulk::has_tails(method));
         for method in method.each() {
             let mut sliced = round.run.record.groups.iter().filter_map(|group| group.sliced.as_ref());
             if sliced.any(|it| !method.copies(&it.partition)) {
@@ -93,17 +98,21 @@ impl CopyState {
             round.method = method;
             let [mut goals, committed] = [&goals, &committed].map(|all| of_method(method, all));
             let waiting = Waiting::read(round).await?;
-            if waiting.void_overtaken(round, &mut self.cleaner)? {
+            if waiting.void_overtaken(round)? {
                 return Ok(RoundEnd::Behind);
             }
             tail_bytes += waiting.hold_back(round, &mut goals);
-            let scanned = keys::scan(round, &goals, &committed).await?;
+            let mut scanned = keys::scan(round, &goals, &committed).await?;
+            if has_tails && !put_the_bulk_first(round, &mut scanned) {
+                return Ok(RoundEnd::Behind);
+            }
             transfer::copy_and_prove(round, next_chunks(round, &scanned)).await?;
             show_progress(round.run, round.pace, copiers);
             if next_chunks(round, &goals).iter().any(Option::is_some) {
                 return Ok(RoundEnd::Behind);
             }
         }
+        self.merges.has_all_tails = true;
         if round.run.record.stage != Stage::Paused {
             self.tail_bytes = tail_bytes;
         }
@@ -114,6 +123,7 @@ impl CopyState {
     pub(super) fn start_afresh(&mut self) {
         self.pace.forget_failures();
         self.history.forget_losses();
+        self.cleaner.cannot_mask = None;
         self.tails.iter_mut().for_each(|tails| tails.overruns = 0);
     }
 }
@@ -141,8 +151,13 @@ fn leave_the_tails(round: &Round<'_, '_, impl RebuildPort>, tails: &[Tails], goa
         let source = &round.copiers[at].source;
         for (id, end) in goal {
             let unit = round.method.of_partition(id).unit;
-            if let Some(start) = tails[at].start(source, id, unit).filter(|_| record.stage != Stage::Paused) {
-                let uncopied = start.max(record.groups[at].watermark(id).end)..u64::MAX;
+            let left = tails[at].start(source, id, unit, round.run.request.threshold(tails::BYTES));
+            if let Some(start) = left.filter(|_| record.stage != Stage::Paused) {
+                let done = record.groups[at].watermark(id);
+                // The tables cannot be compared while the candidate has rows of a part that is left.
+                let replaced = source.within(id, &(0..done.replacing)).last();
+                let start = start.max(replaced.map_or(0, |part| part.max_block + 1));
+                let uncopied = start.max(done.end)..u64::MAX;
                 bytes[at] += Size::of(source.within(id, &uncopied).iter()).bytes;
                 *end = start.min(*end);
             }
@@ -150,6 +165,32 @@ fn leave_the_tails(round: &Round<'_, '_, impl RebuildPort>, tails: &[Tails], goa
         }
     }
     bytes.into_iter().max().unwrap_or(0)
+}
+
+/// Y-3: lowers the goals of the groups that have bulk left to copy. It is false if tails have to be deleted first.
+fn put_the_bulk_first(round: &mut Round<'_, '_, impl RebuildPort>, goals: &mut [Ends]) -> bool {
+    if round.copiers.iter().map(|it| it.source.ends.len()).sum::<usize>() > bulk::PARTITIONS_MAX {
+        return true;
+    }
+    let is_paused = round.run.record.stage == Stage::Paused;
+    let (tail_bytes, mut is_ready) = (round.run.request.threshold(bulk::TAIL_BYTES_MAX), true);
+    for ((group, copier), goal) in round.run.record.groups.iter_mut().zip(round.copiers).zip(goals) {
+        let bulk_goal =
+            if is_paused { Ends::new() } else { bulk::without_tails(&copier.source, goal, tail_bytes) };
+        if group.bulk.is_some() {
+            if bulk::is_outweighed(group, &copier.source, &bulk_goal) {
+                bulk::undo_all_tails(group);
+                is_ready = false;
+            }
+        } else if group.sliced.is_some()
+            || Chunk::all(group, &bulk_goal).parts(&copier.source).next().is_some()
+        {
+            *goal = bulk_goal;
+        } else {
+            bulk::begin_tails(group);
+        }
+    }
+    is_ready
 }
 
 /// Chooses each group's next chunk below its goal, if it has one.

@@ -1,6 +1,6 @@
 //! Y-2: the copy tells the rows of a merged part apart by their block numbers, which only a merge that began under the mark keeps.
 
-use super::cleanup::Cleaner;
+use super::setback::correct;
 use crate::driver::rebuild::pair::{Pair, sync};
 use crate::driver::rebuild::port::{Background, RebuildPort, Writes};
 use crate::driver::rebuild::run::Run;
@@ -26,7 +26,6 @@ impl Numbering {
         run: &mut Run<'_, impl RebuildPort>,
         method: &Method,
         snapshot: &TableSnapshot,
-        cleaner: &mut Cleaner,
     ) -> Step<bool> {
         let pairs = Pair::all(&run.record.names, snapshot)?;
         let sources = Vec::from_iter(pairs.iter().flat_map(|pair| pair.sources(&run.record)));
@@ -41,7 +40,7 @@ impl Numbering {
             || pairs.iter().any(is_unmarked)
         {
             let all = 0..run.record.groups.len();
-            cleaner.correct(run, all, "a reset of enable_block_number_column", void_all)?;
+            correct(run, all, "a reset of enable_block_number_column", void_all)?;
         }
         // The target always gets the mark, which later keeps it from expiring before its audit.
         let is_due = |table: &Table| table.name == method.mapping.old.name || !is_numbered(table);

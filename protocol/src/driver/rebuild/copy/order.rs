@@ -1,8 +1,9 @@
 //! Y-14: a cancelling row must reach the candidate after its state, which may be on another shard. So the rows of a key that have
 //! to move are copied before those that stay.
 
-use super::cleanup::Cleaner;
+use super::pace::Work;
 use super::round::Round;
+use super::setback::correct;
 use crate::driver::rebuild::port::{Question, RebuildPort};
 use crate::driver::rebuild::stop::Step;
 use crate::observation::parts::Ends;
@@ -24,25 +25,25 @@ impl Waiting {
         let moved = round.by_shard(|at| {
             partitions.iter().map(|id| (id.clone(), groups[at].watermark(&moving(id)).end)).collect()
         });
-        let (effort, readers) =
-            (round.pace.effort(None), Vec::from_iter((0..groups.len()).map(|at| round.reader(at))));
+        let (effort, readers) = (
+            round.pace.effort(Work::Scan, None),
+            Vec::from_iter((0..groups.len()).map(|at| round.reader(at))),
+        );
         let answers =
             join_all(readers.iter().map(|it| it.read(Question::Waiting { moved: moved.clone() }, effort)))
                 .await;
         let mut all = Vec::new();
         for (copier, answer) in round.copiers.iter().zip(answers) {
-            let found = answer.map_err(|it| round.pace.failed("the scan of the keys", copier.server, it))?;
+            let found = answer
+                .map_err(|it| round.pace.failed(Work::Scan, "the scan of the keys", copier.server, it))?;
             all.push(found.into_iter().map(|it| (it.partition, it.hash)).collect());
         }
+        round.pace.succeeded(Work::Scan);
         Ok(Self(all))
     }
 
     /// Voids the partitions in which such a row is copied already. It is true if there were any.
-    pub(super) fn void_overtaken(
-        &self,
-        round: &mut Round<'_, '_, impl RebuildPort>,
-        cleaner: &mut Cleaner,
-    ) -> Step<bool> {
+    pub(super) fn void_overtaken(&self, round: &mut Round<'_, '_, impl RebuildPort>) -> Step<bool> {
         let mut overtaken = Partitions::new();
         for (group, blocks) in round.run.record.groups.iter().zip(&self.0) {
             overtaken.extend(blocks.keys().filter(|id| blocks[*id] < group.watermark(id).end).cloned());
@@ -51,8 +52,7 @@ impl Waiting {
             return Ok(false);
         }
         let cause = "a row that was inserted on the wrong shard";
-        cleaner
-            .correct(round.run, 0..self.0.len(), cause, |groups| void(groups, round.method, &overtaken))?;
+        correct(round.run, 0..self.0.len(), cause, |groups| void(groups, round.method, &overtaken))?;
         Ok(true)
     }
 

@@ -26,22 +26,38 @@ const TOO_LARGE: [u32; 3] = [TOO_MANY_ROWS, MEMORY_LIMIT_EXCEEDED, TOO_MANY_BYTE
 const HALVINGS_MAX: u32 = 8;
 /// After so many chunks without a failure, the size is doubled again.
 const RECOVERY_CHUNKS: u32 = 64;
+/// The same for queries, whose failure leaves nothing to delete.
+const RECOVERY_QUERIES: u32 = 8;
 const FAILURES_MAX: u32 = 16;
 const HEARTBEAT_MS_MIN: u64 = 1_000;
 
+/// Each kind of work learns only from its own failures, because they need different amounts of memory at different times.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::driver::rebuild) enum Work {
+    Copy,
+    Scan,
+    Comparison,
+}
+
+/// The last statements of one kind of work.
+#[derive(Debug, Clone, Copy, Default)]
+struct Streak {
+    halvings: u32,
+    failures: u32,
+    successes: u32,
+}
+
 #[derive(Debug, Clone, Default)]
 pub(in crate::driver::rebuild) struct Pace {
-    effort: Effort,
-    /// Unlike the effort, this never recovers. The comparison loses its results whenever it changes.
-    pub(in crate::driver::rebuild) most_halvings: u32,
+    /// They are in the order of [`Work`].
+    streaks: [Streak; 3],
+    heartbeat_ms: Option<u64>,
     /// How often a merge or a DELETE has replaced the part that is being sliced. Larger slices get through between two of them.
     pub(super) lost_slices: u32,
     /// The prefix of the view or the pass that has sliced a part last.
     slicer: Option<String>,
-    /// These three count since the last chunk that was proved, or the last failure.
-    failures: u32,
+    /// This counts since the last chunk that was proved.
     pub(super) mismatches: u32,
-    successes: u32,
     /// When the last chunk began, and its bytes in the largest group.
     last_begun_ms: u64,
     last_bytes: u64,
@@ -53,7 +69,7 @@ impl Pace {
     pub(super) fn limit(&self, method: &Method, max_rows: Option<u64>, throttle: Option<u64>) -> Limit {
         let grown = |value: u64, losses: u32| value.saturating_mul(4_u64.saturating_pow(losses));
         let read = |value: u64| {
-            grown(value, self.lost_slices.saturating_sub(LOSSES_BY_CHANCE)) >> self.effort.halvings
+            grown(value, self.lost_slices.saturating_sub(LOSSES_BY_CHANCE)) >> self.halvings(Work::Copy)
         };
         let written = |value: Option<u64>| grown(value.unwrap_or(u64::MAX), self.lost_slices);
         let size = if method.is_ordered() { ORDERED_CHUNK } else { CHUNK };
@@ -65,8 +81,12 @@ impl Pace {
         }
     }
 
-    pub(in crate::driver::rebuild) fn effort(&self, bytes_per_second: Option<u64>) -> Effort {
-        Effort { bytes_per_second, ..self.effort }
+    pub(in crate::driver::rebuild) fn halvings(&self, work: Work) -> u32 {
+        self.streaks[work as usize].halvings
+    }
+
+    pub(in crate::driver::rebuild) fn effort(&self, work: Work, bytes_per_second: Option<u64>) -> Effort {
+        Effort { halvings: self.halvings(work), bytes_per_second, heartbeat_ms: self.heartbeat_ms }
     }
 
     /// How long the throttle holds back the next chunk.
@@ -88,10 +108,19 @@ impl Pace {
         self.last_begun_ms = begun_ms;
         self.last_bytes = bytes;
         self.bytes_per_second = self.bytes_per_second.max(scaled(bytes, 1_000, now_ms - begun_ms));
-        self.failures = 0;
-        self.successes += 1;
-        if self.successes.is_multiple_of(RECOVERY_CHUNKS) {
-            self.effort.halvings = self.effort.halvings.saturating_sub(1);
+        self.succeeded(Work::Copy);
+    }
+
+    pub(in crate::driver::rebuild) fn succeeded(&mut self, work: Work) {
+        let streak = &mut self.streaks[work as usize];
+        streak.failures = 0;
+        streak.successes += 1;
+        if streak.successes.is_multiple_of(if work == Work::Copy {
+            RECOVERY_CHUNKS
+        } else {
+            RECOVERY_QUERIES
+        }) {
+            streak.halvings = streak.halvings.saturating_sub(1);
         }
     }
 
@@ -109,37 +138,38 @@ impl Pace {
     }
 
     pub(super) fn forget_failures(&mut self) {
-        self.failures = 0;
+        self.streaks.iter_mut().for_each(|it| it.failures = 0);
     }
 
     /// Learns from a statement that has failed, and says what the rebuild waits for.
     pub(in crate::driver::rebuild) fn failed(
         &mut self,
+        work: Work,
         what: &str,
         server: &Server,
         failure: Failure,
     ) -> Finding {
         let Failure { error, elapsed_ms } = failure;
-        self.failures += 1;
-        self.successes = 0;
+        let streak = &mut self.streaks[work as usize];
+        streak.failures += 1;
+        streak.successes = 0;
         if error == NoAnswer && elapsed_ms > HEARTBEAT_MS_MIN {
             // A proxy may have closed the silent connection. Others cannot take many headers, so there are none until then.
-            self.effort.heartbeat_ms = Some(HEARTBEAT_MS_MIN.max(elapsed_ms / 4));
+            self.heartbeat_ms = Some(HEARTBEAT_MS_MIN.max(elapsed_ms / 4));
         }
         let message = format!(
             "{what} has failed {} times in a row on {}, the last with {error}",
-            self.failures, server.label
+            streak.failures, server.label
         );
         let blocks = Rule::Y2.blocks(ErrorCode::CapabilityMissing, message);
-        if error.is_among(&TOO_LARGE) && self.effort.halvings == HALVINGS_MAX {
+        if error.is_among(&TOO_LARGE) && streak.halvings == HALVINGS_MAX {
             return blocks.remedied(
                 "Smaller statements did not help. Raise the limits in the rebuildUser's profile, or checks.maxMemoryBytes of the PublicationCluster.",
             );
         }
-        self.effort.halvings += u32::from(error.is_among(&TOO_LARGE));
-        self.most_halvings = self.most_halvings.max(self.effort.halvings);
+        streak.halvings += u32::from(error.is_among(&TOO_LARGE));
         match retried(what, &server.label, error) {
-            why if why.severity == Severity::Block || self.failures < FAILURES_MAX => why,
+            why if why.severity == Severity::Block || streak.failures < FAILURES_MAX => why,
             _ => blocks.remedied(SEE_THE_LOG),
         }
     }

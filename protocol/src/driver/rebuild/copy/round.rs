@@ -1,6 +1,6 @@
 //! Y-2: what the steps of one round share, and the snapshot on which the round plans its chunks.
 
-use super::pace::Pace;
+use super::pace::{Pace, Work};
 use crate::authority::local::LocalOutcome;
 use crate::driver::rebuild::copier::{Copier, uncommitted};
 use crate::driver::rebuild::failure::Failure;
@@ -80,11 +80,18 @@ impl<'a, P: RebuildPort> Round<'a, '_, P> {
     }
 
     /// A row that does not fit the candidate fails the rebuild. After any other error, a later round tries again.
-    pub(super) async fn failed(&mut self, what: &str, group: usize, rows: &Chunk, failure: Failure) -> Stop {
+    pub(super) async fn failed(
+        &mut self,
+        work: Work,
+        what: &str,
+        group: usize,
+        rows: &Chunk,
+        failure: Failure,
+    ) -> Stop {
         if failure.error.is_about_a_row() {
             return Stop::Fail(self.reader(group).misfit(rows, failure.error).await);
         }
-        self.pace.failed(what, self.copiers[group].server, failure).into()
+        self.pace.failed(work, what, self.copiers[group].server, failure).into()
     }
 }
 

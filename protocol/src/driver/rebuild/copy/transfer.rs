@@ -3,6 +3,7 @@
 //! The proof compares two checksums: one of the chunk, which is read beside the INSERT, and one of the parts that the INSERT has added.
 //! Between two MergeTree tables the comparison (Y-15) covers every row, so most of their chunks need no checksums.
 
+use super::pace::Work;
 use super::policies::{check_logged_policies, check_lookups, has_seen_every_row};
 use super::round::Round;
 use crate::driver::rebuild::copier::Copier;
@@ -75,7 +76,7 @@ pub(super) async fn copy_and_prove(
     for Transfer { group, chunk, effort, .. } in &transfers {
         match round.reader(*group).zone_objection(chunk, *effort).await {
             Ok(objection) => objection.map_or(Ok(()), Err)?,
-            Err(failure) => return Err(round.failed("the copy", *group, chunk, failure).await),
+            Err(failure) => return Err(round.failed(Work::Copy, "the copy", *group, chunk, failure).await),
         }
     }
     check_lookups(round.run.port, round.method).await?;
@@ -126,7 +127,7 @@ async fn prove(
     let new_parts = |at: usize| {
         let unproved = round.run.record.groups[at].unproved(after[at].parts().new);
         let reader = Reader { server: after[at].server, ..round.reader(at) };
-        checksum(reader, of_candidate(round, unproved), round.pace.effort(round.run.throttle()))
+        checksum(reader, of_candidate(round, unproved), round.pace.effort(Work::Copy, round.run.throttle()))
     };
     let stored = join_all(batches.iter().map(|it| join_all(it.groups.clone().map(new_parts)))).await;
 
@@ -135,7 +136,9 @@ async fn prove(
         for (it, read) in transfers.iter().zip(read).filter(|(it, _)| batch.groups.contains(&it.group)) {
             let read = match read {
                 Ok(read) => read,
-                Err(failure) => return Err(round.failed("the copy", it.group, &it.chunk, *failure).await),
+                Err(failure) => {
+                    return Err(round.failed(Work::Copy, "the copy", it.group, &it.chunk, *failure).await);
+                }
             };
             let (reader, now) = (round.reader(it.group), &after[it.group].source);
             batch.is_complete &= has_seen_every_row(&reader, &it.chunk, it.source, now, read).await?;
@@ -143,7 +146,8 @@ async fn prove(
             batch.read.extend(read.clone());
         }
         for (at, stored) in batch.groups.clone().zip(stored) {
-            let stored = stored.map_err(|it| round.pace.failed("the proof", after[at].server, it))?;
+            let stored =
+                stored.map_err(|it| round.pace.failed(Work::Copy, "the proof", after[at].server, it))?;
             batch.stored.extend(stored);
         }
         let groups = &round.run.record.groups;
@@ -182,7 +186,7 @@ async fn differing_columns(
     let mut differences: BTreeMap<String, u64> = BTreeMap::new();
     for (at, question) in Vec::from_iter(read.chain(stored)) {
         let is_source = matches!(question, Question::SourceByColumn(_));
-        let Ok(answer) = round.reader(at).read(question, round.pace.effort(None)).await else {
+        let Ok(answer) = round.reader(at).read(question, round.pace.effort(Work::Copy, None)).await else {
             return Vec::new();
         };
         for Tally { partition: column, hash, .. } in answer {
@@ -204,8 +208,8 @@ async fn check_narrow_sums(
     };
     for at in groups {
         let question = Question::Wrapping(round.run.record.groups[at].unproved(after[at].parts().new));
-        let found = round.reader(at).read(question, round.pace.effort(None)).await;
-        if !found.map_err(|it| round.pace.failed("the proof", after[at].server, it))?.is_empty() {
+        let found = round.reader(at).read(question, round.pace.effort(Work::Copy, None)).await;
+        if !found.map_err(|it| round.pace.failed(Work::Copy, "the proof", after[at].server, it))?.is_empty() {
             return Err(Stop::Fail(feed.overflow()));
         }
     }
@@ -250,7 +254,7 @@ impl<'a> Transfer<'a> {
         // The server would also count the rows that it skips in a merged part. Two statements share the limit.
         let skips_rows = chunk.ranges.iter().any(|(id, range)| source.has_part_across(id, range.start));
         let rate = round.run.throttle().filter(|_| !skips_rows).map(|rate| rate.div_ceil(2));
-        Self { group, source, chunk, effort: round.pace.effort(rate) }
+        Self { group, source, chunk, effort: round.pace.effort(Work::Copy, rate) }
     }
 
     /// Estimates the bytes that the copy has read. The rows that a view gives say nothing about that.

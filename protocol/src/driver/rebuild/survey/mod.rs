@@ -1,6 +1,7 @@
 //! Y-1, Y-9: a survey finds out how to copy the rows, and everything that refuses the rebuild. It only reads, so `plan` runs it too.
 
 mod backfill;
+mod costs;
 mod definition;
 mod expiry;
 mod history;
@@ -40,7 +41,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use writers::Writers;
 
 /// The record has an entry for each partition of each shard.
-const PARTITIONS_MAX: usize = 3_000;
+const PARTITIONS_MAX: usize = 10_000;
+/// So much of the record is for them. Each takes its id twice, and about so many further bytes.
+const PARTITIONS_BYTES_MAX: usize = 800_000;
+const PARTITION_BYTES: usize = 60;
 /// The disks and the writers are checked this often during the copy.
 const SURVEY_EVERY_MS: u64 = 60_000;
 
@@ -188,9 +192,9 @@ pub(super) async fn survey(
     }
     view.warnings = writers.warnings(request);
     view.warnings.extend(method.warnings.iter().cloned().chain(of_distributed).chain(too_large_to_drop));
+    view.warnings.extend(costs::warnings(port, request, &method, &copiers).await?);
 
-    let partitions_max = if variant.links_groups() { PARTITIONS_MAX / 2 } else { PARTITIONS_MAX };
-    refusals.extend(check_partitions(&sources, partitions_max).err());
+    refusals.extend(check_partitions(&sources, variant.links_groups()).err());
     refusals.extend(check_servers(&described).err());
     let feeders = or_refusal(writers.inflow.feeders(&request.databases), &mut refusals);
     let unpausable = or_refusal(writers.check(&scene), &mut refusals);
@@ -273,15 +277,20 @@ async fn describe(
 }
 
 /// The limit is lower for a rebalance, whose record has each watermark twice.
-fn check_partitions(sources: &[Parts], limit: usize) -> Result<(), Finding> {
-    let partitions: usize = sources.iter().map(|it| it.partitions().len()).sum();
+fn check_partitions(sources: &[Parts], links_groups: bool) -> Result<(), Finding> {
+    let ids = Vec::from_iter(sources.iter().flat_map(|it| it.partitions().into_keys()));
+    let longest = ids.iter().map(|it| it.len()).max().unwrap_or(0);
+    let limit = PARTITIONS_MAX.min(PARTITIONS_BYTES_MAX / (2 * longest + PARTITION_BYTES));
+    let (partitions, limit) = (ids.len(), if links_groups { limit / 2 } else { limit });
     if partitions <= limit {
         return Ok(());
     }
     let message = format!(
         "target: it has {partitions} partitions to copy over all shards, and this rebuild can follow {limit}"
     );
-    Err(Rule::Y2.blocks(ErrorCode::UnsupportedTopology, message))
+    Err(Rule::Y2.blocks(ErrorCode::UnsupportedTopology, message).remedied(
+        "Drop the partitions that you no longer need, or stop the writers, fill a new table with INSERT SELECT, and publish that.",
+    ))
 }
 
 fn check_servers(described: &Description) -> Result<(), Finding> {

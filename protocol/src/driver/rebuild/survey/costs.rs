@@ -1,0 +1,59 @@
+//! Y-3: warns of what a table's users do that could keep the rebuild from catching up.
+
+use crate::driver::rebuild::pair::Pair;
+use crate::driver::rebuild::port::RebuildPort;
+use crate::driver::rebuild::request::Request;
+use crate::rebuild::bulk::TAIL_BYTES_MAX;
+use crate::rebuild::changes::{SMALL_PARTITION_BYTES, may_copy_twice};
+use crate::rebuild::chunk::Size;
+use crate::rebuild::method::{Method, Unit};
+use crate::rebuild::replay::Outcome;
+use crate::types::finding::Finding;
+use std::collections::BTreeSet;
+
+/// A mutation of this age may well come again.
+const LATELY_SECONDS: u64 = 86_400;
+
+pub(super) async fn warnings(
+    port: &impl RebuildPort,
+    request: &Request,
+    method: &Method,
+    copiers: &[Pair<'_>],
+) -> Result<BTreeSet<String>, Finding> {
+    let mut warnings = BTreeSet::new();
+    for Pair { server, .. } in copiers {
+        for own in method.each_in_use() {
+            let Some(table) = server.named(&own.mapping.old.name) else { continue };
+            let name = &table.name.table;
+            let mut outcomes = BTreeSet::new();
+            if table.parts.last_mutation > 0 {
+                let mut finished = port.finished_mutations(&server.uuid, &table.name).await?;
+                finished.retain(|it| {
+                    it.changes_rows() && server.now_seconds() < it.created_seconds + LATELY_SECONDS
+                });
+                outcomes.extend(finished.iter().map(|it| Outcome::of(method, table, it)));
+            }
+            if outcomes.contains(&None) || table.parts.has_patches {
+                warnings.insert(format!(
+                    "{name} has had an UPDATE or a DELETE lately that the new table cannot repeat; each makes the rebuild copy rows again, so stop them until the switch"
+                ));
+            } else if outcomes.contains(&Some(Outcome::Doubtful)) {
+                warnings.insert(format!(
+                    "{name} has had a DELETE lately after which its partitions must be compared again; the switch needs a break in such DELETEs for as long as one comparison takes"
+                ));
+            }
+            let bytes = Size::of(table.parts.list.iter()).bytes;
+            if may_copy_twice(method) && bytes > request.threshold(SMALL_PARTITION_BYTES) {
+                warnings.insert(format!(
+                    "if a part of {name} merges while it is copied, the new table can get its rows a second time; until those merge, only a query with FINAL sees each once"
+                ));
+            }
+            if own.unit == Unit::Part && bytes > request.threshold(8 * TAIL_BYTES_MAX) {
+                warnings.insert(format!(
+                    "if new rows of {name} merge with a large part that is copied, the rebuild copies or compares that partition again; if the status keeps saying so, stop the inserts into it until the switch"
+                ));
+            }
+        }
+    }
+    Ok(warnings)
+}

@@ -1,0 +1,136 @@
+//! Y-3: which DELETEs of the target the candidate can repeat, so that their partitions need not be copied again.
+
+use super::changes::{Partitions, may_miss_expired_rows};
+use super::expression::{objection, reads};
+use super::method::{Method, Unit};
+use super::side::Family;
+use crate::observation::mutation::Mutation;
+use crate::observation::rebuild::{Both, Table};
+use crate::record::rebuild::Group;
+use crate::sql::marks::settings;
+use crate::sql::quoting::literal;
+
+/// The default of `finished_mutations_to_keep`.
+const MUTATIONS_KEPT: usize = 100;
+
+/// What is known of the two tables once both have had a DELETE.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Outcome {
+    Equal,
+    /// They may differ, and a comparison of the changed partitions would show that.
+    Doubtful,
+}
+
+impl Outcome {
+    /// There is none unless the candidate can repeat this mutation of the target.
+    pub(crate) fn of(method: &Method, target: &Table, mutation: &Mutation) -> Option<Self> {
+        let (old, new) = (&method.mapping.old, &method.mapping.new);
+        let delete = mutation.deletes()?;
+        let on_new = method.mapping.on_new(delete.condition)?;
+        // A table that is not replicated does not say which partition an IN PARTITION has meant.
+        let has_partition = method.old_partition.is_some() && !mutation.blocks.contains_key("");
+        let means_the_same = method.variant.keeps_rows_in_place()
+            && (has_partition || !delete.is_confined)
+            && objection(delete.condition, &old.columns).is_none()
+            && reads(delete.condition, &old.columns).iter().all(|it| it.is_stored());
+        if !means_the_same {
+            return None;
+        }
+        // The two tables are at different points of their merges, so other conditions can select other rows in each.
+        let is_by_key = (!old.merges_rows() || old.follows_from(delete.condition, &old.identity()))
+            && (!new.merges_rows() || new.follows_from(&on_new, &new.identity()));
+        // The DELETE can hide an earlier lightweight UPDATE.
+        if is_by_key && !target.may_have_patches() {
+            return Some(Self::Equal);
+        }
+        let keeps_whole_rows =
+            [old, new].iter().all(|it| matches!(it.family, Family::Plain | Family::Replacing));
+        let compares_all = !method.needs_the_log() && !method.criteria.outlives_target;
+        ((is_by_key || keeps_whole_rows) && compares_all).then_some(Self::Doubtful)
+    }
+}
+
+/// The mutations that these partitions have got since their rows were copied, and those that may have missed expired rows.
+pub(crate) fn mutations_since<'a>(
+    group: &Group,
+    method: &Method,
+    partitions: &Partitions,
+    all: &'a [Mutation],
+) -> Vec<&'a Mutation> {
+    let is_new = |it: &&Mutation| {
+        may_miss_expired_rows(group, method, it.number)
+            || partitions.iter().any(|id| is_new_in(group, it, id))
+    };
+    all.iter().filter(is_new).collect()
+}
+
+fn is_new_in(group: &Group, mutation: &Mutation, id: &str) -> bool {
+    mutation.block(id) > Some(group.watermark(id).mutation)
+}
+
+/// DELETEs of the target that the candidate can repeat.
+#[derive(Debug)]
+pub(crate) struct Replay {
+    /// It is over the target's columns, and over the candidate's.
+    pub(crate) condition: Both<String>,
+    /// The changed partitions that need not be copied again.
+    pub(crate) explained: Partitions,
+    pub(crate) outcome: Outcome,
+    /// None of the DELETEs has removed its rows from the disk.
+    pub(crate) is_lightweight: bool,
+}
+
+impl Replay {
+    /// `finished` has the target's mutations, the oldest first.
+    pub(crate) fn of(
+        group: &Group,
+        method: &Method,
+        target: &Table,
+        changed: &Partitions,
+        finished: &[Mutation],
+    ) -> Option<Self> {
+        let old = &target.parts;
+        let new = mutations_since(group, method, changed, finished);
+        let kept =
+            settings(&target.engine_full).get("finished_mutations_to_keep").and_then(|it| it.parse().ok());
+        // It would also delete the rows that were inserted after it.
+        let is_overtaken = |it: &&Mutation| {
+            group.copied.iter().any(|(id, done)| it.block(id).is_some_and(|block| block < done.reach()))
+        };
+        if new.is_empty() || new.len() >= kept.unwrap_or(MUTATIONS_KEPT) || new.iter().any(is_overtaken) {
+            return None;
+        }
+        let (mut outcome, mut is_lightweight) = (Outcome::Equal, true);
+        let mut conditions = Both::<Vec<String>>::default();
+        for mutation in &new {
+            let delete = mutation.deletes()?;
+            outcome = outcome.max(Outcome::of(method, target, mutation)?);
+            is_lightweight &= delete.is_lightweight;
+            conditions.old.push(format!("({})", delete.condition));
+            conditions.new.push(in_its_partitions(group, method, target, mutation)?);
+        }
+        let is_explained = |id: &&String| {
+            let end = group.watermark(id).reach();
+            // A dropped partition looks like one that a DELETE has emptied, and so does a last part that later rows have cancelled.
+            let remaining = if method.unit == Unit::Block { 0..end } else { end.saturating_sub(1)..end };
+            let is_last =
+                |it: &&Mutation| is_new_in(group, it, id) && it.block(id) >= old.mutations.get(*id).copied();
+            new.iter().any(is_last) && (end == 0 || !old.within(id, &remaining).is_empty())
+        };
+        let explained = changed.iter().filter(is_explained).cloned().collect();
+        Some(Self { condition: conditions.map(|it| it.join(" OR ")), explained, outcome, is_lightweight })
+    }
+}
+
+/// The condition of a DELETE over the candidate's columns. In a partition where the DELETE has no block, rows that match are newer,
+/// unless that partition had expired by then.
+fn in_its_partitions(group: &Group, method: &Method, target: &Table, mutation: &Mutation) -> Option<String> {
+    let delete = mutation.deletes()?;
+    let condition = method.mapping.on_new(&format!("({})", delete.condition))?;
+    if group.copied.iter().all(|(id, done)| done.reach() == 0 || mutation.block(id).is_some()) {
+        return Some(condition);
+    }
+    let expired = group.copied.keys().filter(|id| !delete.is_confined && target.parts.of(id).is_empty());
+    let ids = Vec::from_iter(mutation.blocks.keys().chain(expired).map(|id| literal(id))).join(", ");
+    Some(format!("({condition} AND {} IN ({ids}))", method.old_partition.as_ref()?))
+}
