@@ -83,16 +83,17 @@ pub fn keep_mutating(times: usize, is_manual: bool) -> Option<Ending> {
     let mut run = Run::new(Task::Rebuild, 0);
     run.objects = Objects::new(20_000, None);
     run.objects.is_manual = is_manual;
-    let reach = |run: &mut Run, stage| {
-        (0..10 * STEPS).find(|_| run.step().unwrap() || run.is_in(&[stage, Stage::Ended])).unwrap();
+    let reach = |run: &mut Run, stages: &[Stage]| {
+        (0..10 * STEPS).find(|_| run.step().unwrap() || run.is_in(stages)).unwrap();
     };
     for _ in 0..times {
-        reach(&mut run, Stage::Proved);
+        // One pass can catch up and begin the pause.
+        reach(&mut run, &[Stage::Proved, Stage::Paused]);
         run.ports.with(|_, servers| {
-            servers.tables.on(OLD, 0).delete("id IN (SELECT 0 WHERE 0)".into(), [].into())
+            servers.tables.on(OLD, 0).delete("id IN (SELECT 0 WHERE 0)".into(), [].into());
         });
         run.restart_the_operator();
-        reach(&mut run, Stage::Copying);
+        reach(&mut run, &[Stage::Copying]);
     }
     run.stored().unwrap().ending
 }

@@ -109,7 +109,7 @@ fn a_late_hold_on_merges_passes_the_audit() {
 // proves: Y-3
 #[test]
 fn setbacks_add_up_over_restarts_unless_the_rebuild_waits_for_a_person() {
-    let why = changes::keep_mutating(30, false).and_then(|it| it.finding()).unwrap();
-    assert!(why.message.contains("did not catch up in 10 tries"), "{why:?}");
+    let ending = format!("{:?}", changes::keep_mutating(30, false));
+    assert!(ending.contains("did not catch up in 10 tries"), "{ending}");
     assert_eq!(changes::keep_mutating(15, true), None);
 }

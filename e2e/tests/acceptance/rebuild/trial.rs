@@ -12,6 +12,7 @@ use uuid::Uuid;
 /// One copies while the other switches. More would only poll for their turn to pause.
 const AT_ONCE: usize = 2;
 const ONLY_COMPARISON: &str = "clickhouse.dpone.dev/test-only-comparison";
+pub const SMALL_THRESHOLDS: &str = "clickhouse.dpone.dev/test-small-thresholds";
 const SETTINGS: &[(&str, &str)] = &[
     ("insert_deduplicate", "0"),
     ("async_insert", "0"),
@@ -148,8 +149,13 @@ impl<'a> Trial<'a> {
     /// Like [`Self::start`], but only the comparison of the two tables can notice a change.
     /// The case must call [`Stage::use_test_build`] first. [`is_of_test_build`] shows that it took effect.
     pub async fn start_in_test_build(&self, spec: Value) -> Result<()> {
+        self.start_annotated(ONLY_COMPARISON, spec).await
+    }
+
+    /// Like [`Self::start`], with an annotation that only the test build obeys.
+    pub async fn start_annotated(&self, annotation: &str, spec: Value) -> Result<()> {
         let mut object = self.manifest(with_manual_cutover(spec));
-        object["metadata"]["annotations"] = json!({ONLY_COMPARISON: "true"});
+        object["metadata"]["annotations"] = json!({annotation: "true"});
         self.stage.env.apply(&object).await
     }
 

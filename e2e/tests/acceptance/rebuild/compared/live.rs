@@ -48,7 +48,7 @@ impl Trial<'_> {
     }
 
     /// Waits until the query gives 1.
-    pub(super) async fn until_true(&self, query: &str) -> Result<()> {
+    pub async fn until_true(&self, query: &str) -> Result<()> {
         eventually(LONG, query, || async {
             let found = self.sql(query).await?;
             Ok(Seen::when(found.trim() == "1", found))

@@ -15,6 +15,9 @@ pub struct CaseFile {
     pub not_on: Option<String>,
     #[serde(default)]
     pub grants: Vec<GrantsOption>,
+    /// The rebuild treats a table of a million rows like one of a billion.
+    #[serde(default)]
+    pub small_thresholds: bool,
     pub steps: Vec<Step>,
 }
 

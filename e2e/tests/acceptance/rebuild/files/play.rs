@@ -20,10 +20,12 @@ const TABLE_UUID_MISMATCH: i32 = 741;
 struct Play<'a> {
     database: Database<'a>,
     rebuild: Option<Rebuild>,
+    small_thresholds: bool,
 }
 
 pub async fn play(server: &Server, file: &CaseFile) -> Result<()> {
-    let mut play = Play { database: Database::create(server, &file.grants).await?, rebuild: None };
+    let database = Database::create(server, &file.grants).await?;
+    let mut play = Play { database, rebuild: None, small_thresholds: file.small_thresholds };
     let played = play.steps(&file.steps).await;
     let deleted = play.delete_rebuild().await;
     let removed = play.database.remove().await;
@@ -45,7 +47,7 @@ impl Play<'_> {
             Step::Settings(settings) => self.database.settings.clone_from(settings),
             Step::Rebuild(spec) => {
                 self.delete_rebuild().await?;
-                self.rebuild = Some(Rebuild::create(&self.database, spec).await?);
+                self.rebuild = Some(Rebuild::create(&self.database, spec, self.small_thresholds).await?);
             }
             Step::Change(fields) => rebuild?.change(&self.database, fields)?,
             Step::Expect(expected) => run_and_judge(&self.database, rebuild?, expected).await?,

@@ -3,6 +3,7 @@
 use super::database::Database;
 use super::format::State;
 use crate::rebuild::bed::LONG;
+use crate::rebuild::trial::SMALL_THRESHOLDS;
 use crate::stage::{SPACE, expect};
 use publication_e2e::error::Context;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM};
@@ -35,9 +36,13 @@ pub struct Rebuild {
 }
 
 impl Rebuild {
-    pub async fn create(database: &Database<'_>, spec: &Map<String, Value>) -> Result<Self> {
+    pub async fn create(
+        database: &Database<'_>,
+        spec: &Map<String, Value>,
+        small_thresholds: bool,
+    ) -> Result<Self> {
         database.proxy.clear_log();
-        let object = json!({
+        let mut object = json!({
             "apiVersion": "clickhouse.dpone.dev/v1alpha1",
             "kind": "TableRebuild",
             "metadata": {"name": database.name, "namespace": SPACE, "uid": Uuid::new_v4(), "generation": 0},
@@ -48,6 +53,9 @@ impl Rebuild {
                 "maxPauseSeconds": 60,
             },
         });
+        if small_thresholds {
+            object["metadata"]["annotations"] = json!({SMALL_THRESHOLDS: "true"});
+        }
         let (driver, tables_before) = (database.new_rebuild()?, tables(database).await?);
         let mut rebuild = Self { driver, object, status: Value::Null, tables_before };
         rebuild.change(database, spec)?;

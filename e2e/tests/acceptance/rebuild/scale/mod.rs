@@ -1,14 +1,16 @@
 //! What a table of terabytes needs, shown on small tables.
 
+mod events;
 mod idle;
 mod interrupted;
+mod judge;
 mod query_log;
 mod room;
 mod work;
 
 use super::trial::{Table, Trial, has_outcome};
 use crate::case::{Case, case};
-use crate::shapes::ONE_SERVER;
+use crate::shapes::{ONE_SERVER, TWO_BY_ONE};
 use interrupted::Victim;
 use publication_e2e::Result;
 
@@ -35,6 +37,18 @@ pub const CASES: &[Case] = &[
     case("rebuild_work_with_many_threads", ONE_SERVER, |s| Box::pin(work::many_threads(s))),
     case("rebuild_work_on_a_large_part", ONE_SERVER, |s| Box::pin(work::large_part(s))),
     case("rebuild_work_in_many_chunks", 2, |s| Box::pin(work::many_chunks(s))),
+    case("rebuild_work_after_a_lack_of_memory", ONE_SERVER, |s| Box::pin(events::lack_of_memory(s))),
+    case("rebuild_work_after_a_merge_of_a_sliced_part", ONE_SERVER, |s| Box::pin(events::merged_slices(s))),
+    case("rebuild_work_after_a_killed_update", ONE_SERVER, |s| Box::pin(events::killed_update(s))),
+    case("rebuild_of_5000_daily_partitions", ONE_SERVER, |s| Box::pin(events::daily_partitions(s))).long(),
+    case("rebuild_with_a_large_record", ONE_SERVER, |s| Box::pin(events::large_record(s))).long(),
+    case("judged_work_of_a_plain_table", 2, |s| Box::pin(judge::work(s, &judge::PLAIN))).long(),
+    case("judged_work_of_a_replacing_table", 2, |s| Box::pin(judge::work(s, &judge::REPLACING))).long(),
+    case("judged_work_of_a_longer_key", 2, |s| Box::pin(judge::work(s, &judge::LONGER_KEY))).long(),
+    case("judged_work_of_a_new_engine", 2, |s| Box::pin(judge::work(s, &judge::NEW_ENGINE))).long(),
+    case("judged_work_of_a_rollup", 2, |s| Box::pin(judge::work(s, &judge::ROLLUP))).long(),
+    case("judged_work_of_a_backfill", 2, |s| Box::pin(judge::work(s, &judge::BACKFILL))).long(),
+    case("judged_work_of_a_rebalance", TWO_BY_ONE, |s| Box::pin(judge::work(s, &judge::REBALANCE))).long(),
     case("rebuild_room_on_the_first_volume", ONE_SERVER, |s| Box::pin(room::full_first_volume(s))),
     case("rebuild_room_kept_by_the_drop_limit", 2, |s| Box::pin(room::above_the_drop_limit(s))),
     case("rebuild_behind_an_idle_timeout", ONE_SERVER, |s| Box::pin(idle::rebuild(s))),
