@@ -1,4 +1,4 @@
-# A new row has expired, and takes a copied row with it in a merge. Only a second comparison shows that.
+# A new row has expired, and takes a copied row with it in a merge. The new table must lose that row too.
 # proves: Y-3, Y-15
 smallThresholds: true
 steps:

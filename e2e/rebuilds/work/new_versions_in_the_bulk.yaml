@@ -1,4 +1,4 @@
-# New versions merge into the copied part. A Replacing table gets that part a second time, without a DELETE.
+# New versions merge into the copied part. A query without FINAL must see no row of the new table twice.
 # proves: Y-3
 smallThresholds: true
 steps:
@@ -17,7 +17,7 @@ steps:
       CREATE TABLE wanted ENGINE = Memory AS SELECT count(), sum(cityHash64(*)) FROM (SELECT * FROM target FINAL);
   - expect: {status: CaughtUp}
   - change: {cutover: Automatic}
-  - expect: {status: Succeeded, warnings: [a second time, FINAL]}
+  - expect: {status: Succeeded}
   - rows:
       of: |
         SELECT count(), sum(cityHash64(*)) FROM (SELECT * FROM target FINAL)
@@ -25,6 +25,6 @@ steps:
         SELECT * FROM wanted
   - rows:
       of: |
-        SELECT count() FROM system.mutations WHERE database = '{db}'
+        SELECT count() - uniqExact(id) FROM target
       equal: |
         SELECT 0

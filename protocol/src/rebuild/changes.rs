@@ -4,17 +4,13 @@
 //! The numbers in the record show that something has changed, also after a restart. The last look, which only the running
 //! process has, can show that the change was harmless.
 
-use super::chunk::{Size, is_border};
-use super::method::{Method, Unit};
-use super::side::Family;
+use super::chunk::is_border;
+use super::method::Method;
 use super::sources::{MOVING, moving};
 use crate::observation::parts::{Ends, Part, Parts};
 use crate::observation::rebuild::Both;
 use crate::record::rebuild::{Checkpoint, Group, Proved, Watermark};
 use std::collections::BTreeSet;
-
-/// A partition of up to this size is quickly copied again.
-pub(crate) const SMALL_PARTITION_BYTES: u64 = 128 << 20;
 
 /// Partitions of the target.
 pub(crate) type Partitions = BTreeSet<String>;
@@ -36,7 +32,7 @@ pub(crate) fn void(groups: &mut [Group], method: &Method, partitions: &Partition
     for id in partitions.iter().map(|it| it.trim_start_matches(MOVING)) {
         // The candidate does not show which pass has copied a row.
         let keys = [id.to_owned(), moving(id)];
-        let had_rows = groups.iter().any(|group| keys.iter().any(|key| group.watermark(key).reach() > 0));
+        let had_rows = groups.iter().any(|group| keys.iter().any(|key| group.watermark(key).end > 0));
         if had_rows && method.of_partition(id).old_partition.is_none() {
             return void_all(groups);
         }
@@ -79,19 +75,14 @@ pub(crate) fn is_candidate_intact(group: &Group, method: &Method, new: &Parts) -
 }
 
 /// Takes back the slices of a part that has been merged or has lost rows, because their offsets mean nothing any more.
-/// It gives their partitions.
-pub(crate) fn undo_lost_slices(
-    groups: &mut [Group],
-    method: &Method,
-    tables: &[Both<&Parts>],
-    small_bytes: u64,
-) -> Partitions {
+/// True if there were any.
+pub(crate) fn undo_lost_slices(groups: &mut [Group], method: &Method, tables: &[Both<&Parts>]) -> bool {
     let each = || groups.iter().zip(tables);
     let lost =
         each().filter_map(|(group, its)| group.sliced.as_ref().filter(|it| it.part_in(its.old).is_none()));
     let lost = Partitions::from_iter(lost.map(|it| it.partition.clone()));
     if lost.is_empty() {
-        return lost;
+        return false;
     }
     let can_delete = |(group, its): (&Group, &Both<&Parts>)| {
         let own = group.sliced.as_ref().filter(|_| tables.len() == 1).map(|it| &it.candidate_ends);
@@ -99,57 +90,13 @@ pub(crate) fn undo_lost_slices(
         ends.is_some_and(|ends| !(its.new.has_part_across_any(ends) && method.mapping.new.merges_rows()))
     };
     if !each().all(can_delete) {
-        copy_again(groups, method, tables[0].old, &lost, small_bytes);
+        void(groups, method, &lost);
     } else if let [group] = groups {
         undo_slices(group);
     } else {
         groups.iter_mut().for_each(return_to_checkpoint);
     }
-    lost
-}
-
-/// Has the rows of these partitions copied again that a merge has mixed with others, or taken out of a sliced part. A Replacing
-/// candidate can get them a second time, so only those parts are copied. Any other loses its whole partitions. So does
-/// a small partition, because a query without FINAL would see its rows twice.
-pub(crate) fn copy_again(
-    groups: &mut [Group],
-    method: &Method,
-    old: &Parts,
-    partitions: &Partitions,
-    small_bytes: u64,
-) {
-    for id in partitions {
-        let is_large = Size::of(old.of(id).iter()).bytes > small_bytes;
-        let merged = old.within(id, &(0..groups[0].watermark(id).end)).last();
-        let Some(merged) = merged.filter(|_| is_large && may_copy_twice(method)) else {
-            void(groups, method, &[id.clone()].into());
-            continue;
-        };
-        let (now, group) = (groups[0].watermark(id), &mut groups[0]);
-        let (end, rows) = match &group.sliced {
-            Some(sliced) if method.unit == Unit::Block => (sliced.before.end, sliced.before.rows),
-            _ => (merged.min_block, old.rows_below(id, merged.min_block)),
-        };
-        if let Some(bulk) = &mut group.bulk {
-            bulk.watermarks.retain(|of, before| of != id || before.end <= end);
-        }
-        group.rewind(id.clone(), Watermark { end, rows, scanned: 0, replacing: now.reach(), ..now });
-    }
-}
-
-/// A merge can remove a key's new row together with its copied one. If a TTL does that, the comparison finds the copied row,
-/// unless it leaves that out and the candidate keeps it. A cleanup can do it in every merge.
-pub(crate) fn may_copy_twice(method: &Method) -> bool {
-    let is_checked = !method.mapping.old.cleans_up && !method.criteria.outlives_target;
-    method.variant.keeps_rows_in_place()
-        && method.mapping.new.family == Family::Replacing
-        && (method.unit == Unit::Block || (method.unit == Unit::Part && is_checked))
-}
-
-/// Whether the candidate has rows above a watermark, which the next chunks will replace.
-pub(crate) fn is_replacing(group: &Group, old: &Parts) -> bool {
-    let mut begun = group.copied.iter().filter(|(_, done)| done.replacing > done.end);
-    begun.any(|(id, done)| !old.within(id, &(done.end..done.replacing)).is_empty())
+    true
 }
 
 fn return_to_checkpoint(group: &mut Group) {
@@ -195,9 +142,9 @@ pub(crate) fn changed(group: &Group, old: &Parts, before: Option<&Parts>, now_se
             [now] => now.min_block <= part.min_block && part.max_block <= now.max_block,
             _ => false,
         };
-        let reached = 0..done.reach().max(done.scanned);
+        let reached = 0..done.end.max(done.scanned);
         let is_harmless = || before.is_some_and(|it| it.within(id, &reached).iter().all(is_kept));
-        (is_mutated || old.blocks_below(id, done.reach()) < done.blocks) && !is_harmless()
+        (is_mutated || old.blocks_below(id, done.end) < done.blocks) && !is_harmless()
     };
     group.copied.iter().filter(has_changed).map(|(id, _)| id.clone()).collect()
 }
@@ -207,5 +154,5 @@ pub(crate) fn may_miss_expired_rows(group: &Group, method: &Method, number: u64)
     let is_of_target = |id: &str| method.of_partition(id).feed.is_none();
     number > group.followed_mutation
         && !method.criteria.target_expiry.is_empty()
-        && group.copied.iter().any(|(id, done)| done.reach() > 0 && is_of_target(id))
+        && group.copied.iter().any(|(id, done)| done.end > 0 && is_of_target(id))
 }

@@ -95,7 +95,7 @@ impl Replay {
             settings(&target.engine_full).get("finished_mutations_to_keep").and_then(|it| it.parse().ok());
         // It would also delete the rows that were inserted after it.
         let is_overtaken = |it: &&Mutation| {
-            group.copied.iter().any(|(id, done)| it.block(id).is_some_and(|block| block < done.reach()))
+            group.copied.iter().any(|(id, done)| it.block(id).is_some_and(|block| block < done.end))
         };
         if new.is_empty() || new.len() >= kept.unwrap_or(MUTATIONS_KEPT) || new.iter().any(is_overtaken) {
             return None;
@@ -110,7 +110,7 @@ impl Replay {
             conditions.new.push(in_its_partitions(group, method, target, mutation)?);
         }
         let is_explained = |id: &&String| {
-            let end = group.watermark(id).reach();
+            let end = group.watermark(id).end;
             // A dropped partition looks like one that a DELETE has emptied, and so does a last part that later rows have cancelled.
             let remaining = if method.unit == Unit::Block { 0..end } else { end.saturating_sub(1)..end };
             let is_last =
@@ -127,7 +127,7 @@ impl Replay {
 fn in_its_partitions(group: &Group, method: &Method, target: &Table, mutation: &Mutation) -> Option<String> {
     let delete = mutation.deletes()?;
     let condition = method.mapping.on_new(&format!("({})", delete.condition))?;
-    if group.copied.iter().all(|(id, done)| done.reach() == 0 || mutation.block(id).is_some()) {
+    if group.copied.iter().all(|(id, done)| done.end == 0 || mutation.block(id).is_some()) {
         return Some(condition);
     }
     let expired = group.copied.keys().filter(|id| !delete.is_confined && target.parts.of(id).is_empty());

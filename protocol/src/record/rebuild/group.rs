@@ -84,7 +84,7 @@ pub(crate) struct Watermark {
     pub(crate) end: u64,
     /// The stored rows below it.
     pub(crate) rows: u64,
-    /// How many block numbers the parts cover below [`Self::reach`]. Only a lost part lowers that.
+    /// How many block numbers the parts cover below it. Only a lost part lowers that.
     pub(crate) blocks: u64,
     /// The copy has the effects of the mutations up to this block.
     pub(crate) mutation: u64,
@@ -92,8 +92,6 @@ pub(crate) struct Watermark {
     pub(crate) is_inferred: bool,
     /// Y-11: the keys are scanned below this block, as they are below `end`.
     pub(crate) scanned: u64,
-    /// The candidate has rows from the blocks up to here, which the next chunks replace. It is 0 unless it is above `end`.
-    pub(crate) replacing: u64,
 }
 
 impl Watermark {
@@ -102,29 +100,20 @@ impl Watermark {
         each.map(|(id, it)| (id.to_owned(), Self { end: it.end, rows: it.rows, ..Self::default() })).collect()
     }
 
-    /// The candidate has no row from this block on.
-    pub(crate) fn reach(self) -> u64 {
-        self.end.max(self.replacing)
-    }
-
     /// The copy agrees with the target as it is now.
     pub(crate) fn accept(&mut self, old: &Parts, id: &str) {
         let first_block = old.of(id).first().map(|part| part.min_block);
-        self.blocks = old.blocks_below(id, self.reach());
+        self.blocks = old.blocks_below(id, self.end);
         self.mutation = old.mutations.get(id).copied().max(first_block).unwrap_or(0).max(self.mutation);
         if self.scanned <= self.end {
             self.scanned = 0;
-        }
-        if self.replacing <= self.end {
-            self.replacing = 0;
         }
     }
 }
 
 impl From<Watermark> for Vec<u64> {
     fn from(it: Watermark) -> Self {
-        let mut list =
-            vec![it.end, it.rows, it.blocks, it.mutation, it.is_inferred.into(), it.scanned, it.replacing];
+        let mut list = vec![it.end, it.rows, it.blocks, it.mutation, it.is_inferred.into(), it.scanned];
         while list.len() > 2 && list.last() == Some(&0) {
             list.pop();
         }
@@ -136,11 +125,11 @@ impl TryFrom<Vec<u64>> for Watermark {
     type Error = &'static str;
 
     fn try_from(mut list: Vec<u64>) -> Result<Self, Self::Error> {
-        list.resize(list.len().max(7), 0);
-        let [end, rows, blocks, mutation, inferred, scanned, replacing] = list[..] else {
+        list.resize(list.len().max(6), 0);
+        let [end, rows, blocks, mutation, inferred, scanned] = list[..] else {
             return Err("too many numbers");
         };
-        Ok(Self { end, rows, blocks, mutation, is_inferred: inferred != 0, scanned, replacing })
+        Ok(Self { end, rows, blocks, mutation, is_inferred: inferred != 0, scanned })
     }
 }
 

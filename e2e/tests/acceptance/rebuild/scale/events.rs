@@ -31,7 +31,7 @@ pub async fn lack_of_memory(s: &mut Stage) -> Result<()> {
     trial.has_rows(&comparisons, "SELECT 1, '4'").await
 }
 
-/// The candidate has merged the first slices of a part, and then that part merges. The earlier part is not copied again.
+/// The candidate has merged the first slices of a part, and then that part merges. No row may be there twice, also without FINAL.
 // proves: Y-2, Y-3
 pub async fn merged_slices(s: &mut Stage) -> Result<()> {
     s.use_test_build().await?;
@@ -57,8 +57,8 @@ pub async fn merged_slices(s: &mut Stage) -> Result<()> {
     trial.sql("CREATE TABLE {db}.wanted ENGINE = Memory AS SELECT * FROM {table} FINAL").await?;
     trial.change(json!({"suspend": false})).await?;
     has_outcome(&trial.switch().await?, &["Succeeded"])?;
-    trial.has_rows("SELECT * FROM {table} FINAL", "SELECT * FROM {db}.wanted").await?;
-    at_most("rows written", Work::of(&trial).await?.written_rows, 12_000)
+    trial.has_rows("SELECT * FROM {table}", "SELECT * FROM {db}.wanted").await?;
+    at_most("rows written", Work::of(&trial).await?.written_rows, 14_000)
 }
 
 /// An UPDATE is killed after it has changed one part. The next DELETE seems to explain that part's new name.

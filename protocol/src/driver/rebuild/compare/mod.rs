@@ -178,7 +178,7 @@ impl Comparer {
             }
             let Difference { groups, partitions, .. } = &difference;
             correct(run, groups.clone(), &difference.to_string(), |groups: &mut [Group]| {
-                if partitions.iter().all(|id| groups.iter().any(|group| group.watermark(id).reach() > 0)) {
+                if partitions.iter().all(|id| groups.iter().any(|group| group.watermark(id).end > 0)) {
                     void(groups, method, partitions);
                 } else {
                     void_all(groups);

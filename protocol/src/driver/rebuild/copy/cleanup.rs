@@ -14,7 +14,7 @@ use crate::observation::parts::Parts;
 use crate::observation::rebuild::Both;
 use crate::rebuild::changes::{Partitions, is_candidate_intact, may_miss_expired_rows};
 use crate::rebuild::chunk::Size;
-use crate::rebuild::method::{Method, Unit};
+use crate::rebuild::method::Method;
 use crate::rebuild::replay::{Outcome, Replay, mutations_since};
 use crate::rebuild::tails::Tails;
 use crate::rebuild::{bulk, changes, tails};
@@ -49,7 +49,6 @@ fn is_clean(group: &Group, method: &Method, copier: &Copier<'_>) -> bool {
         && group.unproved(new).is_empty()
         && is_candidate_intact(group, method, new)
         && group.sliced.is_none()
-        && !changes::is_replacing(group, old)
         && changes::mixed(group, method, old).is_empty()
         && (method.only_compares || changes::changed(group, old, None, 0).is_empty())
         && !may_miss_expired_rows(group, method, copier.tables.old.parts.last_mutation)
@@ -78,7 +77,7 @@ impl Cleaner {
             {
                 correct(round.run, linked.clone(), "an upgrade of the operator", changes::void_all)?;
             }
-            self.follow_merges(round, at, &mut tails[at]);
+            Self::follow_merges(round, at, &mut tails[at]);
             let replay = self.follow_source(round, at).await?;
             if replay.is_some() && is_too_large_for_the_pause(round, copier) {
                 return Err(waits(
@@ -169,15 +168,13 @@ impl Cleaner {
     }
 
     /// Takes back the rows that a merge has moved out of a sliced part, or combined with rows that are not copied.
-    fn follow_merges(&mut self, round: &mut Round<'_, '_, impl RebuildPort>, at: usize, tails: &mut Tails) {
+    fn follow_merges(round: &mut Round<'_, '_, impl RebuildPort>, at: usize, tails: &mut Tails) {
         let (method, linked, own) = (round.method, round.run.record.linked(at), round.copiers[at].parts());
         let (request, is_paused) = (round.run.request, round.run.record.stage == Stage::Paused);
         let groups = &mut round.run.record.groups;
         let parts = Vec::from_iter(round.copiers[linked.clone()].iter().map(Copier::parts));
-        let small_bytes = request.threshold(changes::SMALL_PARTITION_BYTES);
-        let mut repeated =
-            changes::undo_lost_slices(&mut groups[linked.clone()], method, &parts, small_bytes);
-        round.pace.lost_slices += u32::from(!repeated.is_empty());
+        round.pace.lost_slices +=
+            u32::from(changes::undo_lost_slices(&mut groups[linked.clone()], method, &parts));
 
         let mixed = changes::mixed(&groups[at], method, own.old);
         let is_too_large_to_leave = |id: &String| {
@@ -188,15 +185,11 @@ impl Cleaner {
         let has_overrun = mixed.iter().any(is_too_large_to_leave);
         let in_the_bulk = bulk::undo_mixed_tails(&mut groups[at], method, own, mixed);
         tails.overruns += u32::from(has_overrun || !in_the_bulk.is_empty());
-        changes::copy_again(&mut groups[linked], method, own.old, &in_the_bulk, small_bytes);
+        changes::void(&mut groups[linked], method, &in_the_bulk);
         if let Some(id) = in_the_bulk.first().filter(|_| !is_paused) {
             round.run.view.setback =
                 Some(format!("an insert into partition {id} whose rows combine with copied ones"));
         }
-        repeated.extend(in_the_bulk);
-        // In a Replacing table, the merge may have expired a new row together with the copied one that it has replaced.
-        repeated.retain(|id| method.unit == Unit::Part && groups[at].watermark(id).replacing > 0);
-        self.doubts.add(at, &repeated);
     }
 
     /// Voids the partitions whose rows have changed in the source since they were copied. If DELETEs explain the change and the

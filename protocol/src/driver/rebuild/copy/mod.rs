@@ -153,11 +153,7 @@ fn leave_the_tails(round: &Round<'_, '_, impl RebuildPort>, tails: &[Tails], goa
             let unit = round.method.of_partition(id).unit;
             let left = tails[at].start(source, id, unit, round.run.request.threshold(tails::BYTES));
             if let Some(start) = left.filter(|_| record.stage != Stage::Paused) {
-                let done = record.groups[at].watermark(id);
-                // The tables cannot be compared while the candidate has rows of a part that is left.
-                let replaced = source.within(id, &(0..done.replacing)).last();
-                let start = start.max(replaced.map_or(0, |part| part.max_block + 1));
-                let uncopied = start.max(done.end)..u64::MAX;
+                let uncopied = start.max(record.groups[at].watermark(id).end)..u64::MAX;
                 bytes[at] += Size::of(source.within(id, &uncopied).iter()).bytes;
                 *end = start.min(*end);
             }

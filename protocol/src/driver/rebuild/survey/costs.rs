@@ -4,7 +4,6 @@ use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::RebuildPort;
 use crate::driver::rebuild::request::Request;
 use crate::rebuild::bulk::TAIL_BYTES_MAX;
-use crate::rebuild::changes::{SMALL_PARTITION_BYTES, may_copy_twice};
 use crate::rebuild::chunk::Size;
 use crate::rebuild::method::{Method, Unit};
 use crate::rebuild::replay::Outcome;
@@ -43,14 +42,9 @@ pub(super) async fn warnings(
                 ));
             }
             let bytes = Size::of(table.parts.list.iter()).bytes;
-            if may_copy_twice(method) && bytes > request.threshold(SMALL_PARTITION_BYTES) {
-                warnings.insert(format!(
-                    "if a part of {name} merges while it is copied, the new table can get its rows a second time; until those merge, only a query with FINAL sees each once"
-                ));
-            }
             if own.unit == Unit::Part && bytes > request.threshold(8 * TAIL_BYTES_MAX) {
                 warnings.insert(format!(
-                    "if new rows of {name} merge with a large part that is copied, the rebuild copies or compares that partition again; if the status keeps saying so, stop the inserts into it until the switch"
+                    "if new rows of {name} merge with a large part that is copied, the rebuild copies that partition again; if the status keeps saying so, stop the inserts into it until the switch"
                 ));
             }
         }
