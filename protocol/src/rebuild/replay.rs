@@ -45,7 +45,9 @@ impl Outcome {
         }
         let keeps_whole_rows =
             [old, new].iter().all(|it| matches!(it.family, Family::Plain | Family::Replacing));
-        let compares_all = !method.needs_the_log() && !method.criteria.outlives_target;
+        let compares_all = !method.needs_the_log()
+            && !method.criteria.outlives_target
+            && method.criteria.columns_left_out.is_empty();
         ((is_by_key || keeps_whole_rows) && compares_all).then_some(Self::Doubtful)
     }
 }
