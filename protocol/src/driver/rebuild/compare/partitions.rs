@@ -9,8 +9,9 @@ use super::step::{Comparing, Difference, Progress};
 use crate::driver::rebuild::copy::Work;
 use crate::driver::rebuild::port::{Keys, Reading, RebuildPort};
 use crate::driver::rebuild::stop::{Step, waits};
+use crate::rebuild::Risk;
 use crate::rebuild::changes::Partitions;
-use crate::record::rebuild::{Attempts, Compared};
+use crate::record::rebuild::{Attempts, Compared, Stage};
 use crate::types::rule::Rule;
 use futures_util::future::join_all;
 use std::collections::{BTreeMap, BTreeSet};
@@ -129,6 +130,9 @@ impl MergedPartitions {
     /// Forgets the results of the scopes that have changed in a way which the proofs of the chunks do not cover.
     fn keep_what_holds<P>(&mut self, step: &mut Comparing<'_, '_, P>, all: &[Shown]) {
         let (doubts, mut earlier) = (step.copy.cleaner.doubts.take(), std::mem::take(&mut self.equal));
+        // Only with this risk may a server lack the query log that would show a hidden change.
+        let may_lack_the_log = step.run.request.accepted.contains(&Risk::LostInserts);
+        let renews = may_lack_the_log && step.run.record.stage != Stage::Paused;
         for now in all {
             let Some(mut equal) = earlier.remove(&now.scope) else { continue };
             if equal.shown.digest == now.digest {
@@ -136,6 +140,7 @@ impl MergedPartitions {
             } else if doubts.concern(now.scope.group, now.scope.only())
                 // The versions of the parts can miss a lightweight UPDATE.
                 || equal.shown.patches != now.patches
+                || (renews && equal.attempts != step.run.record.attempts)
                 // Such a merge can hide any change.
                 || equal.shown.largest_part != now.largest_part
             {
