@@ -218,7 +218,7 @@ impl Cleaner {
                     if replay.outcome == Outcome::Doubtful {
                         self.doubts.add(at, &replay.explained);
                         self.doubts.cause =
-                            Some("a DELETE that may select other rows in each table".to_owned());
+                            Some("a DELETE by columns outside the keys, or on a table that allows lightweight UPDATEs".to_owned());
                     }
                     repeated = Some(replay);
                 }
