@@ -29,8 +29,8 @@ pub use crate::verdict::follow::{Followed, MEMBERSHIP_KEY, is_behind};
 /// Y: rebuilding a live table.
 pub mod rebuild {
     pub use crate::driver::rebuild::port::{
-        Background, Change, Comparison, Deletion, Description, Effort, Keys, Logged, Merging, NewTable,
-        Order, QUERY_PREFIX, Question, Reading, RebuildPort, Reply, Statement, Tally, Writes,
+        Background, Change, Comparison, Deletion, Description, Effort, Logged, Merging, NewTable, Order,
+        QUERY_PREFIX, Question, Reading, RebuildPort, Reply, Statement, Tally, Writes,
     };
     pub use crate::driver::rebuild::{Memory, Readiness, Report, Request, View, Wish, pass, plan, turn_key};
     pub use crate::observation::mutation::Mutation;
@@ -44,7 +44,9 @@ pub mod rebuild {
     pub use crate::rebuild::backfill::source::Merged;
     pub use crate::rebuild::chunk::{Across, ByShard, Chunk, Ranges, Slice};
     pub use crate::rebuild::criteria::{Aggregate, Content, Criteria, LAST_HOUR, hours};
+    pub use crate::rebuild::division::{Border, KeyRange, Keys};
     pub use crate::rebuild::identity::{Scan, Value};
+    pub use crate::rebuild::lookup::{Lookup, Search};
     pub use crate::rebuild::mapping::{Inserted, Mapping, Source};
     pub use crate::rebuild::method::{Method, Pass, Unit};
     pub use crate::rebuild::rebalance::Sharding;

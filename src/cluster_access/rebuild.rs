@@ -102,6 +102,7 @@ pub(crate) fn request(
         RebuildRisk::LostHistory => Risk::LostHistory,
         RebuildRisk::MixedReads => Risk::MixedReads,
         RebuildRisk::OtherBatches => Risk::OtherBatches,
+        RebuildRisk::UncheckedKeys => Risk::UncheckedKeys,
     };
     let created = object.creation_timestamp().map_or(0, |at| at.0.as_millisecond());
     Ok(Request {

@@ -3,6 +3,7 @@
 //! The definitions show what could go wrong, and a [`Scan`] of the keys shows whether it does.
 
 use super::aggregates::NarrowSum;
+use super::division::{common_elements, leading_elements, unchanged_elements};
 use super::expression::reads;
 use super::mapping::Mapping;
 use super::method::Method;
@@ -50,6 +51,27 @@ impl Scan {
     pub(super) fn of_narrow_sums(mapping: &Mapping, identity: Both<Vec<String>>) -> Option<Self> {
         let sums = NarrowSum::all(&mapping.new, |it| mapping.on_old(&identifier(&it.name)));
         (!sums.is_empty()).then_some(Self::Overflows { identity, sums })
+    }
+
+    /// The elements of the target's sorting key whose ranges keep the rows of each group together, and narrow what the scan reads.
+    pub(crate) fn dividing_elements(&self, method: &Method, reads_the_candidate: bool) -> Vec<String> {
+        let mapping = &method.mapping;
+        match self {
+            _ if method.feed.is_some() => Vec::new(),
+            Self::Hidden { .. } | Self::Unordered { .. } => Vec::new(),
+            Self::Joined { identity }
+            | Self::Tied { identity, .. }
+            | Self::Overflows { identity, .. }
+            | Self::Unchained { identity, .. } => leading_elements(&mapping.old, &identity.new),
+            Self::Split { key, .. } | Self::Uncancelled { key, .. } | Self::Reordered { key, .. } => {
+                let key = Vec::from_iter(key.iter().map(|it| it.old.clone()));
+                if reads_the_candidate {
+                    common_elements(mapping, &key)
+                } else {
+                    unchanged_elements(mapping, &key)
+                }
+            }
+        }
     }
 
     /// Why the rebuild fails if the scan finds rows. `listing` is a query for their keys.
@@ -200,8 +222,11 @@ impl<'a> Identities<'a> {
             scans.push(Scan::Split { key: self.old_key(&key)?, element: self.of_new(element) });
         }
         if !self.deduplicates && !self.mapping.is_same_argument(old.version(), new.version()) {
+            // The scans above show that the gained elements split no key. With them, the candidate's index finds its rows.
+            let mut key = self.old_key(&old.identity())?;
+            key.extend(self.gained.iter().map(|it| self.of_new(it)));
             scans.push(Scan::Reordered {
-                key: self.old_key(&old.identity())?,
+                key,
                 old_version: self.of_old(old.version().map_or("0", |it| it))?,
                 new_version: self.of_new(new.version().map_or("0", |it| it)),
             });

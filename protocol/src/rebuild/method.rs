@@ -195,10 +195,26 @@ impl Method {
             Scan::Unchained { .. } | Scan::Unordered { .. } => false,
         };
         // A row of the candidate has no old partition if rows of several can merge.
-        self.old_partition.is_some()
-            && self.variant.keeps_rows_in_place()
-            && self.feed.is_none()
-            && self.scans.iter().all(stays)
+        self.old_partition.is_some() && self.is_of_a_rebuild() && self.scans.iter().all(stays)
+    }
+
+    /// Whether it belongs to neither a backfill nor a rebalance.
+    pub fn is_of_a_rebuild(&self) -> bool {
+        self.variant.keeps_rows_in_place() && self.feed.is_none()
+    }
+
+    /// Whether `UncheckedKeys` has an effect. Where the unit is a partition, its old rows would pass unscanned with the new ones.
+    pub(crate) fn can_skip_scans(&self) -> bool {
+        self.is_of_a_rebuild() && self.unit != Unit::Partition && !self.scans.is_empty()
+    }
+
+    /// Whether no two rows may have one new key, and the comparison finds any that do.
+    pub fn compares_joined_keys(&self) -> bool {
+        // In a target that merges rows, an update could hide them, because the comparison leaves out its key.
+        self.is_of_a_rebuild()
+            && !self.mapping.old.merges_rows()
+            && !self.criteria.outlives_target
+            && self.scans.iter().any(|it| matches!(it, Scan::Joined { .. }))
     }
 
     /// Whether the comparison can miss a lost row.

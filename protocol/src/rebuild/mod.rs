@@ -7,11 +7,13 @@ pub(crate) mod bulk;
 pub(crate) mod changes;
 pub(crate) mod chunk;
 pub(crate) mod criteria;
+pub(crate) mod division;
 pub(crate) mod expiry;
 pub(crate) mod expression;
 pub(crate) mod identity;
 mod inserts;
 mod kafka;
+pub(crate) mod lookup;
 pub(crate) mod mapping;
 pub(crate) mod method;
 pub(crate) mod rebalance;
@@ -42,4 +44,6 @@ pub enum Risk {
     MixedReads,
     /// A view's totals depend on how rows are split into inserts, and a backfill splits them differently.
     OtherBatches,
+    /// The last rows merge by the new keys without a scan, as those after the switch do.
+    UncheckedKeys,
 }

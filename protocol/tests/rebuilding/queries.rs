@@ -63,7 +63,7 @@ impl Queries<'_> {
                 vec![for_the_ledger(checksum(stored(chunk).iter().map(hash))), given(chunk)]
             }
             Question::Results { ranges, .. } => vec![for_the_ledger(landed(ranges)), landed(ranges)],
-            Question::Lost { ranges, keys, across, .. } => self.lost(ranges, *keys, across.as_ref())?,
+            Question::Lost { ranges, keys, across, .. } => self.lost(ranges, keys, across.as_ref())?,
             Question::Undeleted(deletion) => vec![Tally::default(); new.deleted_by(deletion).len().min(1)],
             Question::Call(function) if function == "now" => {
                 return Err(QUERY_CACHE_USED_WITH_NONDETERMINISTIC_FUNCTIONS);
@@ -76,7 +76,7 @@ impl Queries<'_> {
     }
 
     /// Each row is a key of its own.
-    fn lost(&self, ranges: &Ranges, keys: Keys, across: Option<&Across>) -> Result<Vec<Tally>, u32> {
+    fn lost(&self, ranges: &Ranges, keys: &Keys, across: Option<&Across>) -> Result<Vec<Tally>, u32> {
         let mapping = &self.method.mapping;
         let (mut settled, mut recomputed) = (Vec::new(), Vec::new());
         for at in if across.is_some() { self.one_of_each_shard()? } else { vec![self.at] } {
@@ -86,7 +86,7 @@ impl Queries<'_> {
             };
             let is_asked = |part: &&Part| {
                 let is_new = at == self.at && covers(ranges, part.partition, part.blocks.1);
-                Some(part.blocks.1) < end(&part.partition.to_string()) && (is_new || keys != Keys::OfNewRows)
+                Some(part.blocks.1) < end(&part.partition.to_string()) && (is_new || keys.is_share())
             };
             settled.extend(self.replica(at, &mapping.old.name)?.parts.iter().filter(is_asked));
             recomputed.extend(self.replica(at, &mapping.new.name)?.ids(None));

@@ -123,7 +123,7 @@ pub(crate) struct TableRebuildSpec {
     pub suspend: bool,
     /// Risks that would otherwise block the rebuild.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[schemars(length(max = 7))]
+    #[schemars(length(max = 8))]
     pub accept: Vec<RebuildRisk>,
     /// Tests that the candidate must pass when it has caught up, before inserts are paused.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -194,7 +194,7 @@ pub(crate) enum Cutover {
 /// `Deduplication`: the new table merges or hides rows that the old one keeps apart. `ChangedColumns`: inserts of the last hour, or a view,
 /// would not fit the new columns. `LostHistory`: a backfill drops keys or lowers totals, or `definition` has a new or shorter TTL. `MixedReads`: while the shards of a rebalance
 /// switch, a query can count moved rows twice or not at all. `OtherBatches`: a view's totals depend on how rows are split into inserts, and a
-/// backfill splits them differently.
+/// backfill splits them differently. `UncheckedKeys`: the rows that arrive after the main copy merge by the new keys without a scan, as those after the switch do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub(crate) enum RebuildRisk {
     LostInserts,
@@ -204,6 +204,7 @@ pub(crate) enum RebuildRisk {
     LostHistory,
     MixedReads,
     OtherBatches,
+    UncheckedKeys,
 }
 
 /// `Pending`: the target has not been touched. `Verifying`: the operator scans the keys or compares the tables. `CaughtUp`: it copies new rows as they

@@ -33,7 +33,7 @@ use subject::Subject;
 
 pub(super) const EXIT_CODES: &str = "Exit code: 0 Succeeded or done as asked, 1 Failed, refused or not confirmed, 2 not finished yet, 3 could not tell or interrupted, 4 Blocked. See docs/guides/rebuild.md.";
 
-const RISKS: [&str; 7] = [
+const RISKS: [&str; 8] = [
     "LostInserts",
     "RepeatedInserts",
     "Deduplication",
@@ -41,6 +41,7 @@ const RISKS: [&str; 7] = [
     "LostHistory",
     "MixedReads",
     "OtherBatches",
+    "UncheckedKeys",
 ];
 
 const CHANGE: &str = "The new definition";

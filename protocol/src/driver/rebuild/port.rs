@@ -9,7 +9,9 @@ use crate::observation::parts::{Ends, Part};
 use crate::observation::rebuild::{Both, SnapshotRequest, Table, TableSnapshot};
 use crate::rebuild::backfill::losses::Past;
 use crate::rebuild::chunk::{Across, ByShard, Chunk, Ranges};
+use crate::rebuild::division::Keys;
 use crate::rebuild::identity::Scan;
+use crate::rebuild::lookup::Lookup;
 use crate::rebuild::method::Method;
 use crate::rebuild::redesign::clue::Clue;
 use crate::rebuild::refresh::Refresh;
@@ -206,6 +208,10 @@ pub enum Question {
     Undeleted(Deletion),
     /// Y-11: a row if the scan finds a fault, in these ranges of the target or between them and its other rows below `ends`.
     Scan { scan: Scan, ranges: Ranges, ends: ByShard, keys: Keys },
+    /// Y-11: a row unless the lookup clears the rows in these ranges. The candidate has the rows below `copied`.
+    Lookup { lookup: Lookup, ranges: Ranges, copied: Ends },
+    /// Y-11: these elements of the sorting key for one in `step` rows of the target, in their order and in place of a partition.
+    Borders { elements: Vec<String>, partitions: Option<BTreeSet<String>>, step: u64 },
     /// Y-12: a row if a merge would wrap a sum of the candidate, for a key that is in these blocks.
     Wrapping(Ranges),
     /// Y-14: a row for each partition in which a key of this shard has rows on another one, from these blocks on. In place of a hash,
@@ -261,6 +267,7 @@ pub struct Reading {
     pub shard: u64,
     pub part: String,
     /// The rows that the query can see of the part, also those that a lightweight DELETE hides.
+    /// A query for a range of keys counts only the part's first row.
     pub stored: u64,
     /// It is empty if the rows of the candidate do not show their partition in the target.
     pub partition: String,
@@ -270,21 +277,6 @@ pub struct Reading {
     /// These are left out because of a TTL.
     pub expiring: u64,
     pub hash: u64,
-}
-
-/// The keys that one query of a scan looks at.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Keys {
-    OfNewRows,
-    Share { share: u64, shares: u64 },
-}
-
-impl Keys {
-    /// Divides all keys into so many shares. Each query reads all rows, so beyond 8 the shares grow and spill more to disk.
-    pub(super) fn shares(wanted: u64) -> impl Iterator<Item = Self> {
-        let shares = wanted.min(8);
-        (0..shares).map(move |share| Self::Share { share, shares })
-    }
 }
 
 /// A row of an answer.

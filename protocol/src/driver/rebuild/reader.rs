@@ -5,7 +5,9 @@ use super::port::{Comparison, Effort, Question, Reading, RebuildPort, Reply, Tal
 use crate::observation::rebuild::Server;
 use crate::rebuild::backfill;
 use crate::rebuild::backfill::query;
+use crate::rebuild::changes::Partitions;
 use crate::rebuild::chunk::Chunk;
+use crate::rebuild::division::{Border, Grouping, Keys, SAMPLES};
 use crate::rebuild::expression::names;
 use crate::rebuild::mapping::{Inserted, Source, invalid_expression};
 use crate::rebuild::method::Method;
@@ -43,6 +45,24 @@ impl<P: RebuildPort> Reader<'_, P> {
 
     pub(super) async fn compare(&self, query: Comparison, effort: Effort) -> Result<Vec<Reading>, Failure> {
         self.timed(self.port.compare(self.method, &self.server.uuid, query, effort)).await
+    }
+
+    /// Gives the keys of each query that groups the rows of these partitions, or of all.
+    pub(super) async fn divide(
+        &self,
+        grouping: &Grouping,
+        partitions: Option<Partitions>,
+        effort: Effort,
+    ) -> Result<Vec<Keys>, Failure> {
+        let mut sample: Vec<Border> = Vec::new();
+        if grouping.needs_borders() {
+            let (elements, step) = (grouping.elements.clone(), grouping.rows.div_ceil(SAMPLES));
+            let answer = self.read(Question::Borders { elements, partitions, step }, effort).await?;
+            sample.extend(
+                answer.iter().map(|it| it.partition.split_terminator(',').map(str::to_owned).collect()),
+            );
+        }
+        Ok(grouping.divide(&sample))
     }
 
     async fn timed<T>(&self, answer: impl Reply<T, QueryError>) -> Result<T, Failure> {

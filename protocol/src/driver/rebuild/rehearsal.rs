@@ -20,11 +20,15 @@ use crate::types::cause::FindingCause;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
 
+pub(super) const SLOW_SCAN: &str = "scanning the keys of new rows; if that lasts, raise maxPauseSeconds, or add UncheckedKeys to spec.accept";
+
 /// How long each step has taken.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Rehearsal {
     pub(super) drain_ms: u64,
     pub(super) round_ms: u64,
+    /// The round has spent so much of its time on scans that `UncheckedKeys` would skip.
+    pub(super) scan_ms: u64,
     pub(super) seal_ms: u64,
 }
 
@@ -35,13 +39,17 @@ impl Rehearsal {
         if needed_ms <= max_pause_ms {
             return Ok(());
         }
-        let (_, slowest) = (self.drain_ms, "waiting for running inserts")
-            .max((2 * self.round_ms, "copying and checking the newest rows"))
+        let (slowest_ms, slowest) = (self.drain_ms, "waiting for running inserts")
+            .max((2 * self.round_ms.saturating_sub(self.scan_ms), "copying and checking the newest rows"))
             .max((2 * self.seal_ms, "waiting for the replicas"));
-        let message = format!(
-            "the switch needs a pause of {} s, mostly for {slowest}; if that lasts, raise maxPauseSeconds",
-            needed_ms.div_ceil(1_000)
-        );
+        let seconds = needed_ms.div_ceil(1_000);
+        let message = if 2 * self.scan_ms > slowest_ms {
+            format!("the switch needs a pause of {seconds} s, mostly for {SLOW_SCAN}")
+        } else {
+            format!(
+                "the switch needs a pause of {seconds} s, mostly for {slowest}; if that lasts, raise maxPauseSeconds"
+            )
+        };
         Err(waits(Rule::Y4, message).because(FindingCause::PauseTooShort))
     }
 }
@@ -95,4 +103,20 @@ fn check_replicas(record: &Rebuild, everywhere: &[Pair<'_>], answer: &MembersAns
         return Err(waits(Rule::Y4, format!("waiting for {}, which is behind: {why}", pair.server.label)));
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // proves: Y-4, Y-11
+    #[test]
+    fn unchecked_keys_are_offered_only_if_the_scan_is_the_slowest_step() {
+        for (scan_ms, is_offered) in [(0, false), (2_000, false), (5_000, true)] {
+            let why =
+                Rehearsal { round_ms: 6_000, scan_ms, ..Rehearsal::default() }.fits(10_000).unwrap_err();
+            assert_eq!(why.message.contains("UncheckedKeys"), is_offered, "{}", why.message);
+            assert!(why.message.contains("a pause of 12 s"), "{}", why.message);
+        }
+    }
 }

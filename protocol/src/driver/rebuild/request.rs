@@ -60,6 +60,11 @@ impl Request {
         self.variant.runs_views() && !self.accepted.contains(&Risk::LostHistory)
     }
 
+    /// Y-11: whether the last rows may be copied without a scan of their keys.
+    pub(super) fn skips_last_scans(&self) -> bool {
+        self.accepted.contains(&Risk::UncheckedKeys)
+    }
+
     pub(super) fn terms(&self) -> Terms<'_> {
         Terms {
             dropped: &self.dropped_columns,

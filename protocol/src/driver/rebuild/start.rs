@@ -10,7 +10,9 @@ use super::stop::{Step, Stop};
 use super::survey::{Survey, Surveyor, first_survey};
 use super::view::View;
 use crate::observation::rebuild::{Both, Table};
-use crate::record::rebuild::{Attempts, Creation, Ending, Group, Proved, Rebuild, Setbacks, Stage, Variant};
+use crate::record::rebuild::{
+    Attempts, Creation, Ending, Group, Proved, Rebuild, Setbacks, Stage, Unscanned, Variant,
+};
 use crate::record::{Owner, Record};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
@@ -132,6 +134,7 @@ fn without_tables(request: &Request) -> Rebuild {
         groups: Vec::new(),
         corrections: 0,
         setbacks: Setbacks::default(),
+        unscanned: Unscanned::default(),
         started_seconds: 0,
         hidden_changes: 0,
         replaced: Vec::new(),

@@ -3,7 +3,7 @@
 use super::closing::Closing;
 use super::compare::Comparer;
 use super::copier::{Copier, VIEW_CHANGED, changed, ends_of_views};
-use super::copy::{CopyState, RoundEnd, correct};
+use super::copy::{CopyState, RoundEnd, correct, follow_accepted_risks};
 use super::drain::send_queued_inserts;
 use super::pair::{Pair, check_kept};
 use super::pause;
@@ -11,7 +11,7 @@ use super::pause::Switch;
 use super::port::{Logged, Question, RebuildPort, Tally};
 use super::query_log::{Doubt, Refused, hidden_changes, void_after};
 use super::reader::Reader;
-use super::rehearsal::{Rehearsal, time_the_drain, time_the_seal};
+use super::rehearsal::{Rehearsal, SLOW_SCAN, time_the_drain, time_the_seal};
 use super::request::{Readiness, Request, Wish};
 use super::run::Run;
 use super::stop::{IDLE_MS, RETRY_MS, Step, Stop, waits, within};
@@ -67,6 +67,7 @@ impl Steps {
         let method = self.method(run).await?;
         wait_while_suspended(run)?;
         follow_kept_partitions(run, &method).await?;
+        follow_accepted_risks(run, &method)?;
         self.comparer.repair(run, &method)?;
         let has_just_compared = self.has_just_compared(run);
         if !has_just_compared {
@@ -174,7 +175,7 @@ impl Steps {
         let begun_ms = run.now_ms();
         self.copy.history.compare(run, &survey.method, &copiers, &mut self.copy.pace).await?;
         let round_ms = round_ms + run.now_ms() - begun_ms;
-        Ok(Rehearsal { drain_ms, round_ms, ..Rehearsal::default() })
+        Ok(Rehearsal { drain_ms, round_ms, scan_ms: self.copy.scanner.skippable_ms, ..Rehearsal::default() })
     }
 
     /// Runs one round, and gives its duration. The pass ends here unless the round has caught up, and was short enough for a pause.
@@ -193,7 +194,7 @@ impl Steps {
         }
         run.view.caught_up_ms = Some(begun.wall_ms);
         let round_ms = run.now_ms() - begun.boot_ms;
-        let alone = Rehearsal { round_ms, ..Rehearsal::default() };
+        let alone = Rehearsal { round_ms, scan_ms: self.copy.scanner.skippable_ms, ..Rehearsal::default() };
         // If the round was slow because it has copied rows again, the status names that setback and not maxPauseSeconds.
         let setback = run.view.copies_again();
         run.view.setback = None;
@@ -314,8 +315,11 @@ impl Steps {
             None if port.is_interrupted() => {
                 waits(Rule::Y4, "the operator is stopping, or the object has changed")
             }
-            None => waits(Rule::Y4, format!("maxPauseSeconds ran out while {}", switch.doing))
-                .because(FindingCause::PauseTooShort),
+            None => {
+                let doing = if switch.copy.scanner.is_in_skippable_scan { SLOW_SCAN } else { switch.doing };
+                waits(Rule::Y4, format!("maxPauseSeconds ran out while {doing}"))
+                    .because(FindingCause::PauseTooShort)
+            }
         };
         Err(why.into())
     }

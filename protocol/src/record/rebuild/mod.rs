@@ -66,6 +66,8 @@ pub struct Rebuild {
     pub(crate) corrections: u64,
     #[serde(default, skip_serializing_if = "is_zero")]
     pub(crate) setbacks: Setbacks,
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub(crate) unscanned: Unscanned,
     /// By the servers' clocks.
     #[serde(default)]
     pub(crate) started_seconds: u64,
@@ -169,6 +171,16 @@ impl Setbacks {
     }
 }
 
+/// Y-11: why the candidate has rows whose keys no scan has checked.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) struct Unscanned {
+    /// The scan for joined keys has taken a sample, and left the other keys to the comparison.
+    pub(crate) is_sampled: bool,
+    /// The spec has accepted `UncheckedKeys`.
+    pub(crate) is_accepted: bool,
+}
+
 /// The pauses that were begun under one generation of the object. It is stored as a list of two.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Deserialize)]
 pub(crate) struct Attempts {
@@ -266,6 +278,11 @@ impl Rebuild {
         if self.stage == Stage::Pending {
             self.stage = Stage::Copying;
         }
+    }
+
+    /// Whether no comparison has ended yet, either with equal tables or with a correction.
+    pub(crate) fn is_before_its_first_comparison(&self) -> bool {
+        self.stage == Stage::Copying && self.corrections == 0
     }
 
     pub(crate) fn catch_up(&mut self) {

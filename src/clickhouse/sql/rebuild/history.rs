@@ -2,7 +2,7 @@
 
 use super::blocks::{LAST_BLOCK, bounds, partitions, through};
 use super::expiry::has_expired;
-use super::keys::{Rows, list};
+use super::keys::{Rows, list, lists};
 use super::shards::{end_of_partition, on_all};
 use crate::clickhouse::sql::{literals, table};
 use publication_protocol::unstable::rebuild::{Across, Both, History, Keys, Loss, Method, Ranges, Total};
@@ -17,16 +17,13 @@ pub(super) fn lost(
     method: &Method,
     history: &History,
     ranges: &Ranges,
-    keys: Keys,
+    keys: &Keys,
     now_seconds: u64,
     across: Option<&Across>,
 ) -> String {
     let tables = Both { old: &method.mapping.old.name, new: &method.mapping.new.name }
         .map(|name| across.map_or_else(|| table(name), |it| on_all(&it.cluster, name)));
-    let key = Both {
-        old: list(history.key.iter().map(|it| &it.old)),
-        new: list(history.key.iter().map(|it| &it.new)),
-    };
+    let key = lists(&history.key);
     let Range { start, end } = bounds(ranges);
     let new_rows = format!(
         "{} WHERE {} AND {LAST_BLOCK} >= {start} AND {LAST_BLOCK} < {end}",
@@ -54,7 +51,7 @@ pub(super) fn lost(
     };
     let new = other("new", &key.new, totals(history, |it| &it.value.new), format!("{} WHERE 1", tables.new));
     let mut sides = vec![old, new];
-    for (view, feed) in method.feeds().filter(|(_, it)| keys != Keys::OfNewRows && !it.expiry.is_empty()) {
+    for (view, feed) in method.feeds().filter(|(_, it)| keys.is_share() && !it.expiry.is_empty()) {
         let own_key = Vec::from_iter(history.key.iter().map(|it| view.mapping.on_old(&it.new)));
         let expiring = format!(
             "{} WHERE {}",

@@ -2,6 +2,7 @@
 
 use super::blocks::{FIRST_BLOCK, WITH_DELETED_ROWS, partitions, place, rows_of, unscanned_rows, within};
 use super::hashes::{new_hash, of_columns, old_hash};
+use super::ranges::in_range;
 use super::rows::FOUND;
 use super::shards::{arrives_last, belongs_to, end_of_partition, everywhere};
 use crate::clickhouse::sql::table;
@@ -9,16 +10,15 @@ use publication_protocol::unstable::rebuild::{
     Both, ByShard, Chunk, Keys, Method, NarrowSum, Ranges, Scan, Unit, Value,
 };
 
-pub(super) fn scan(method: &Method, scan: &Scan, ranges: &Ranges, ends: &ByShard, keys: Keys) -> String {
-    let (faults, settings) = faults(method, scan, ranges, ends, keys);
+pub(super) fn scan(method: &Method, scan: &Scan, ranges: &Ranges, ends: &ByShard, keys: &Keys) -> String {
+    let (faults, settings) = faults(method, scan, ranges, ends, keys, &copied_rows(method, ranges));
     format!("SELECT {FOUND} FROM {faults} LIMIT 1{settings}")
 }
 
 /// Y-14: the same scan over all rows. It gives each key with the shards, or the values, that disagree.
 pub(in crate::clickhouse) fn listing(method: &Method, scan: &Scan) -> Option<String> {
     method.variant.crosses_shards().then(|| {
-        let all = Keys::Share { share: 0, shares: 1 };
-        let (faults, settings) = faults(method, scan, &Ranges::new(), &ByShard::new(), all);
+        let (faults, settings) = faults(method, scan, &Ranges::new(), &ByShard::new(), &Keys::all(), "1");
         format!("SELECT __key AS split_key, groupArray(__by) AS split_between FROM {faults}{settings}")
     })
 }
@@ -27,7 +27,7 @@ pub(in crate::clickhouse) fn listing(method: &Method, scan: &Scan) -> Option<Str
 pub(super) fn wrapping(method: &Method, ranges: &Ranges) -> String {
     let (candidate, key) = (table(&method.mapping.new.name), list(method.criteria.identity.new.iter()));
     let new_rows = format!("{candidate} WHERE {}", within(ranges));
-    let rows = Rows { method, keys: Keys::OfNewRows, crosses_shards: false, undeleted: "", new_rows };
+    let rows = Rows { method, keys: &Keys::OfNewRows, crosses_shards: false, undeleted: "", new_rows };
     let sums = method.feed.iter().flat_map(|it| &it.narrow_sums);
     format!(
         "SELECT {FOUND} FROM {candidate} WHERE {} AND {} GROUP BY {key} HAVING {} LIMIT 1",
@@ -38,12 +38,14 @@ pub(super) fn wrapping(method: &Method, ranges: &Ranges) -> String {
 }
 
 /// Gives what follows FROM for the groups with a fault, and the clause that must end the query.
-fn faults(
+/// `copied` selects the candidate's rows.
+pub(super) fn faults(
     method: &Method,
     scan: &Scan,
     ranges: &Ranges,
     ends: &ByShard,
-    keys: Keys,
+    keys: &Keys,
+    copied: &str,
 ) -> (String, &'static str) {
     let reads_offsets = method.unit != Unit::Partition
         && matches!(
@@ -64,8 +66,6 @@ fn faults(
         undeleted,
         new_rows: unscanned_rows(method, ranges) + undeleted,
     };
-    let is_divided = method.scans_each_partition_alone() && method.keeps_partitions();
-    let copied = if is_divided { partitions(ranges) } else { "1".to_owned() };
     let nothing = Value { old: "0".to_owned(), new: "0".to_owned() };
     let query = match scan {
         Scan::Unordered { key, version } => {
@@ -73,7 +73,7 @@ fn faults(
                 old: format!("({}, 0, {})", version.old, old_hash(method)),
                 new: format!("({}, 0, {})", version.new, new_hash(method)),
             };
-            faulty(&rows.with_candidate(&copied, key, &[], &value), &is_tied("__value"), "max(__variant)")
+            faulty(&rows.with_candidate(copied, key, &[], &value), &is_tied("__value"), "max(__variant)")
         }
         Scan::Hidden { tombstone } => format!("{} AND {tombstone} != 0", rows.new_rows),
         Scan::Joined { identity } => faulty(&rows.of_target(ends, identity, "0"), "count()", "count() > 1"),
@@ -105,7 +105,7 @@ fn faults(
             )
         }
         Scan::Split { key, element } => faulty(
-            &rows.with_candidate(&copied, key, std::slice::from_ref(element), &nothing),
+            &rows.with_candidate(copied, key, std::slice::from_ref(element), &nothing),
             "count()",
             "count() > 1",
         ),
@@ -120,7 +120,7 @@ fn faults(
             // A cancelling row that has the values of the next state would cancel that, instead of the earlier one.
             let an_earlier_stays = "max(__variant.2) > 0 AND max(__variant).2 <= 0";
             faulty(
-                &rows.with_candidate(&copied, key, elements, &value),
+                &rows.with_candidate(copied, key, elements, &value),
                 last_state_and_balance,
                 &format!("{several_stay} OR ({an_earlier_stays})"),
             )
@@ -143,14 +143,14 @@ fn faults(
             };
             let differs =
                 "argMax(__value.4, (__value.1, __value.3)) != argMax(__value.4, (__value.2, __value.3))";
-            faulty(&rows.with_candidate(&copied, key, &[], &value), differs, "max(__variant)")
+            faulty(&rows.with_candidate(copied, key, &[], &value), differs, "max(__variant)")
         }
     };
     (query, settings)
 }
 
 /// Whether a merge of these values would give another sum than a reader gets.
-fn wraps(NarrowSum { function, .. }: &NarrowSum, values: &str) -> String {
+pub(super) fn wraps(NarrowSum { function, .. }: &NarrowSum, values: &str) -> String {
     format!("{function}({values}) != {function}WithOverflow({values})")
 }
 
@@ -160,7 +160,7 @@ fn is_tied(row: &str) -> String {
 }
 
 /// `variant` aggregates the values of one variant, and `fault` the results of one key.
-fn faulty(rows: &str, variant: &str, fault: &str) -> String {
+pub(super) fn faulty(rows: &str, variant: &str, fault: &str) -> String {
     format!(
         "(SELECT __key, __by, {variant} AS __variant FROM ({rows}) GROUP BY __key, __by) GROUP BY __key HAVING {fault}"
     )
@@ -169,7 +169,7 @@ fn faulty(rows: &str, variant: &str, fault: &str) -> String {
 /// The rows of one query.
 pub(super) struct Rows<'a> {
     pub(super) method: &'a Method,
-    pub(super) keys: Keys,
+    pub(super) keys: &'a Keys,
     pub(super) crosses_shards: bool,
     /// Follows the condition of each table, if the server does not hide deleted rows.
     pub(super) undeleted: &'static str,
@@ -200,14 +200,9 @@ impl Rows<'_> {
     }
 
     /// A row that the target has replaced or cancelled may be left only in the candidate, among the rows that `copied` selects.
-    fn with_candidate(&self, copied: &str, key: &[Value], by: &[Value], value: &Value) -> String {
-        let lists = |values: &[Value]| Both {
-            old: list(values.iter().map(|it| &it.old)),
-            new: list(values.iter().map(|it| &it.new)),
-        };
+    pub(super) fn with_candidate(&self, copied: &str, key: &[Value], by: &[Value], value: &Value) -> String {
         let (key, by) = (lists(key), lists(by));
-        let share =
-            if self.keys == Keys::OfNewRows { "1".to_owned() } else { self.has_key(&key.old, &key.old) };
+        let share = if self.keys.is_share() { self.has_key(&key.old, &key.old) } else { "1".to_owned() };
         let copied = format!(
             "{} WHERE {copied} AND {}{}",
             table(&self.method.mapping.new.name),
@@ -219,29 +214,36 @@ impl Rows<'_> {
     }
 
     pub(super) fn has_key(&self, key: &str, in_target: &str) -> String {
-        match self.keys {
-            Keys::Share { shares: 1, .. } => "1".to_owned(),
-            Keys::Share { share, shares } => {
-                format!("cityHash64(toString(tuple({key}))) % {shares} = {share}")
+        let text = |key: &str| format!("toString(tuple({key}))");
+        let hash = |key: &str| format!("cityHash64({})", text(key));
+        let both = Both { old: in_target, new: key };
+        let Both { old: wanted, new: own } = match self.keys {
+            Keys::Share { shares: 1, .. } => return in_range(self.keys.range()),
+            Keys::Share { share, shares, .. } => {
+                return format!("{} AND {} % {shares} = {share}", in_range(self.keys.range()), hash(key));
             }
-            // Only IN uses the primary key.
-            Keys::OfNewRows => {
-                let test = if self.crosses_shards { "globalIn" } else { "in" };
-                // A set leaves out the keys that have a NULL.
-                let form = |key: &str| {
-                    if self.method.has_nullable_key() {
-                        format!("toString(tuple({key}))")
-                    } else {
-                        key.to_owned()
-                    }
-                };
-                format!("{test}(({}), (SELECT {} FROM {}))", form(key), form(in_target), self.new_rows)
-            }
-        }
+            Keys::OfManyNewRows => both.map(hash),
+            // A set leaves out the keys that have a NULL.
+            Keys::OfNewRows if self.method.has_nullable_key() => both.map(text),
+            Keys::OfNewRows => both.map(str::to_owned),
+        };
+        // Only IN uses the primary key.
+        let test = if self.crosses_shards { "globalIn" } else { "in" };
+        format!("{test}(({own}), (SELECT {wanted} FROM {}))", self.new_rows)
     }
 }
 
-fn select(key: &str, by: &str, value: &str, rows: &str) -> String {
+/// Selects the candidate's rows that can share a key with the target's rows in these ranges.
+pub(super) fn copied_rows(method: &Method, ranges: &Ranges) -> String {
+    let is_divided = method.scans_each_partition_alone() && method.keeps_partitions();
+    if is_divided { partitions(ranges) } else { "1".to_owned() }
+}
+
+pub(super) fn lists(values: &[Value]) -> Both<String> {
+    Both { old: list(values.iter().map(|it| &it.old)), new: list(values.iter().map(|it| &it.new)) }
+}
+
+pub(super) fn select(key: &str, by: &str, value: &str, rows: &str) -> String {
     format!("SELECT tuple({key}) AS __key, tuple({by}) AS __by, {value} AS __value FROM {rows}")
 }
 

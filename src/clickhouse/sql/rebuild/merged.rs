@@ -6,11 +6,12 @@
 use super::blocks::{FIRST_BLOCK, LAST_BLOCK, WITH_DELETED_ROWS, is_visible_with_final, place};
 use super::expiry::has_expired;
 use super::hashes::{bits, key_values, new_hash, old_hash};
+use super::ranges::{in_partitions, in_range};
 use super::shards::{arrives_last, belongs_to, everywhere, watermark};
 use super::sums::{OldPartition, finalized, readings, stored_rows};
-use crate::clickhouse::sql::{Sql, hashable, identifier, literal, literals};
+use crate::clickhouse::sql::{Sql, hashable, identifier, literal};
 use publication_protocol::unstable::rebuild::{
-    Aggregate, Content, Ends, Family, Keys, Merging, Method, Side, Unit,
+    Aggregate, Content, Ends, Family, KeyRange, Keys, Merging, Method, Side, Unit,
 };
 use publication_protocol::unstable::values::canonical;
 
@@ -46,6 +47,9 @@ pub(in crate::clickhouse) fn compare(method: &Method, query: &Merging) -> Sql {
         keys = format!("{names}, __key");
         differs = format!("min(__counts) AND ({differs})");
     }
+    if counts_joined_rows(method, query) {
+        differs = format!("({differs}) OR max(__sign * __joined) > 1");
+    }
     let compared = format!(
         "(SELECT {names}, countIf(__sign = 1 AND __counts) AS __equal, countIf(__sign = 1 AND NOT __counts) AS __skipped, \
          countIf(__sign = 1 AND __value = {EXPIRING}) AS __ending, \
@@ -63,6 +67,11 @@ pub(in crate::clickhouse) fn compare(method: &Method, query: &Merging) -> Sql {
         ("hash", "max(__differs)"),
     ];
     Sql([readings(&fields, &compared), old.stored(), new.stored()].join(" UNION ALL "))
+}
+
+/// FINAL joins the rows of one key in the candidate alone, which shows them. GROUP BY joins them in the target too.
+fn counts_joined_rows(method: &Method, query: &Merging) -> bool {
+    query.keys.is_some() && method.compares_joined_keys()
 }
 
 fn floats(method: &Method) -> impl Iterator<Item = &Aggregate> {
@@ -84,10 +93,12 @@ impl Rows<'_> {
         everywhere(self.method, &self.side().name)
     }
 
-    fn in_the_partitions(&self) -> String {
-        let listed =
-            self.query.partitions.as_ref().map(|ids| literals(ids.iter().map(String::as_str).chain([""])));
-        listed.map_or("1".to_owned(), |ids| format!("_partition_id IN ({ids})"))
+    fn range(&self) -> Option<&KeyRange> {
+        self.query.keys.as_ref()?.range()
+    }
+
+    fn in_the_scope(&self) -> String {
+        format!("{} AND {}", in_partitions(self.query.partitions.as_ref()), in_range(self.range()))
     }
 
     fn shard(&self) -> &str {
@@ -95,7 +106,9 @@ impl Rows<'_> {
     }
 
     fn stored(&self) -> String {
-        let rows = format!("{} WHERE {}", self.table(), self.in_the_partitions());
+        let counted = if self.range().is_some() { " AND _part_offset = 0" } else { "" };
+        let rows =
+            format!("{} WHERE {}{counted}", self.table(), in_partitions(self.query.partitions.as_ref()));
         stored_rows(&literal(&self.side().name.table), self.shard(), &rows)
     }
 
@@ -111,7 +124,7 @@ impl Rows<'_> {
              AND _block_number BETWEEN {end} AND {LAST_BLOCK})",
             self.key(),
             self.table(),
-            self.in_the_partitions(),
+            self.in_the_scope(),
         )
     }
 
@@ -149,14 +162,13 @@ impl Rows<'_> {
 
     /// Selects one row for each identity.
     fn merged(&self) -> String {
-        let (mut from, mut conditions, mut end) =
-            (self.table(), vec![self.in_the_partitions()], String::new());
+        let (mut from, mut conditions, mut end) = (self.table(), vec![self.in_the_scope()], String::new());
         let OldPartition { selected, names, .. } = OldPartition::of(self.method, self.of_candidate);
         if !self.of_candidate {
             // A condition on the names of parts applies before FINAL.
             conditions.push(format!("{FIRST_BLOCK} < {}", watermark(self.method, &self.query.copied)));
         }
-        if let Some(Keys::Share { share, shares }) = self.query.keys {
+        if let Some(Keys::Share { share, shares, .. }) = self.query.keys {
             conditions.push(format!("reinterpretAsUInt64(__key) % {shares} = {share}"));
             end = format!(" GROUP BY __key, {names}");
         }
@@ -170,8 +182,9 @@ impl Rows<'_> {
         let floats = floats(self.method).enumerate().map(|(at, it)| {
             format!(", ifNotFinite(toFloat64(ifNull({}, 0)), 0) AS __float{at}", self.aggregated(it))
         });
+        let joined = if counts_joined_rows(self.method, self.query) { ", count() AS __joined" } else { "" };
         format!(
-            "SELECT toInt8({}) AS __sign, {selected}, {} AS __key, CAST({}, 'UInt64') AS __value{} FROM {from} WHERE {}{end}",
+            "SELECT toInt8({}) AS __sign, {selected}, {} AS __key, CAST({}, 'UInt64') AS __value{}{joined} FROM {from} WHERE {}{end}",
             if self.of_candidate { -1 } else { 1 },
             self.key(),
             self.value(),

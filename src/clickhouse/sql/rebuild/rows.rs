@@ -1,10 +1,11 @@
-//! Y-1, Y-2, Y-5: the SQL that copies, deletes and proves a rebuild's rows. No value leaves the server.
+//! Y-1, Y-2, Y-5: the SQL that copies, deletes and proves a rebuild's rows. No value leaves the server, but for the
+//! borders of ranges of the sorting key.
 
 use super::blocks::{FIRST_BLOCK, chunk_of, counts_of_parts, stored_chunk, within};
 use super::hashes::{by_column, landed_hash, old_hash, sharding_key};
 use super::shards::{everywhere, waiting};
 use super::sums::for_the_ledger;
-use super::{expiry, history, keys};
+use super::{expiry, history, keys, lookup, ranges};
 use crate::clickhouse::conversion::Conversion;
 use crate::clickhouse::sql::{Sql, identifier, literal, literals, table};
 use publication_protocol::identity::ServerUuid;
@@ -178,7 +179,11 @@ pub(in crate::clickhouse) fn ask(method: &Method, server: &ServerUuid, question:
             )),
             ask(method, server, &Question::Landed(ranges.clone())).0,
         ),
-        Question::Scan { scan, ranges, ends, keys } => keys::scan(method, scan, ranges, ends, *keys),
+        Question::Scan { scan, ranges, ends, keys } => keys::scan(method, scan, ranges, ends, keys),
+        Question::Lookup { lookup, ranges, copied } => lookup::lookup(method, lookup, ranges, copied),
+        Question::Borders { elements, partitions, step } => {
+            ranges::sample(method, elements, partitions.as_ref(), *step)
+        }
         Question::Wrapping(ranges) => keys::wrapping(method, ranges),
         Question::Waiting { moved } => waiting(method, method.shard_of(server), moved),
         Question::Values { expression, chunk } => {
@@ -190,7 +195,7 @@ pub(in crate::clickhouse) fn ask(method: &Method, server: &ServerUuid, question:
             method
                 .variant
                 .backfill()
-                .map(|it| history::lost(method, &it.history, ranges, *keys, *now_seconds, across.as_ref())),
+                .map(|it| history::lost(method, &it.history, ranges, keys, *now_seconds, across.as_ref())),
         ),
         // A server without the column calls no function deterministic.
         Question::Unsteady(names) => format!(

@@ -60,7 +60,7 @@ pub(super) fn waiting(method: &Method, shard: u64, moved: &ByShard) -> String {
         end_of_partition(moved, ""),
         belongs_to(method, shard),
     );
-    let arriving = Rows { method, keys: Keys::OfNewRows, crosses_shards: false, undeleted: "", new_rows };
+    let arriving = Rows { method, keys: &Keys::OfNewRows, crosses_shards: false, undeleted: "", new_rows };
     format!(
         "SELECT CAST(_partition_id, 'String') AS __partition, count() AS __rows, min({FIRST_BLOCK}) AS __hash FROM {} WHERE {listed} AND {} GROUP BY __partition",
         table(target),
@@ -85,7 +85,7 @@ fn without_beaten_rows(method: &Method, chunk: &Chunk, rivals: &ByShard, undelet
     let row = format!("sipHash128({}, {version})", key_values(method, identity));
     let new_rows = format!("{}{undeleted} AND NOT {stays}", rows_of(method, chunk));
     let (moving, key) = (
-        Rows { method, keys: Keys::OfNewRows, crosses_shards: true, undeleted, new_rows },
+        Rows { method, keys: &Keys::OfNewRows, crosses_shards: true, undeleted, new_rows },
         list(identity.iter()),
     );
     format!(

@@ -57,7 +57,7 @@ impl Trial<'_> {
     }
 
     /// Allows the switch, and returns while this statement of it is held on its way.
-    pub(super) async fn switch_until(&self, kind: StatementKind, text: &str) -> Result<Installed> {
+    pub async fn switch_until(&self, kind: StatementKind, text: &str) -> Result<Installed> {
         let rule = Rule::new(Fault::HoldRequest).kind(kind).containing(&self.candidate).containing(text);
         let held = self.stage.env.rule(rule.containing(&self.stage.database))?;
         tokio::select! {

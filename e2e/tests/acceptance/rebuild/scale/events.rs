@@ -2,9 +2,10 @@
 
 use super::query_log::{Work, at_most};
 use super::{NEW, OLD, load, rows, succeeds_with};
+use crate::rebuild::PAUSED;
 use crate::rebuild::bed::{LONG, USER};
 use crate::rebuild::trial::{SMALL_THRESHOLDS, Table, Trial, has_outcome};
-use crate::stage::Stage;
+use crate::stage::{Stage, expect};
 use publication_e2e::Result;
 use publication_e2e::proxy::{Fault, Rule, StatementKind};
 use serde_json::json;
@@ -84,6 +85,22 @@ pub async fn killed_update(s: &mut Stage) -> Result<()> {
         rows(1_000)
     );
     succeeds_with(&trial, &wanted).await
+}
+
+/// The writers do not wait while a large table repeats a DELETE. The switch takes a second pause.
+// proves: Y-3
+pub async fn delete_in_the_pause(s: &mut Stage) -> Result<()> {
+    s.use_test_build().await?;
+    s.allow_rebuilds(|_| {}).await?;
+    let trial = Trial::new(s, "erased");
+    trial.create(OLD, NEW).await?;
+    load(&trial, &rows(1_000_000)).await?;
+    trial.start_annotated(SMALL_THRESHOLDS, json!({"maxPauseSeconds": 20})).await?;
+    let pause = trial.switch_until(StatementKind::Update, PAUSED).await?;
+    trial.sql("DELETE FROM {table} WHERE id = 4").await?;
+    pause.remove();
+    succeeds_with(&trial, &format!("SELECT * FROM ({}) WHERE id != 4", rows(1_000_000))).await?;
+    expect("the pauses", &trial.ending().await?["pauseMilliseconds"].as_array().map(Vec::len), &Some(2))
 }
 
 // proves: Y-2

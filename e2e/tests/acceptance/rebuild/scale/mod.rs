@@ -1,5 +1,6 @@
 //! What a table of terabytes needs, shown on small tables.
 
+mod divided;
 mod events;
 mod idle;
 mod interrupted;
@@ -40,6 +41,12 @@ pub const CASES: &[Case] = &[
     case("rebuild_work_after_a_lack_of_memory", ONE_SERVER, |s| Box::pin(events::lack_of_memory(s))),
     case("rebuild_work_after_a_merge_of_a_sliced_part", ONE_SERVER, |s| Box::pin(events::merged_slices(s))),
     case("rebuild_work_after_a_killed_update", ONE_SERVER, |s| Box::pin(events::killed_update(s))),
+    case("rebuild_divided_finds_a_joined_key", ONE_SERVER, |s| Box::pin(divided::joined_key(s))),
+    case("rebuild_divided_notices_a_row_policy", ONE_SERVER, |s| Box::pin(divided::row_policy(s))),
+    case("rebuild_divided_across_shards", TWO_BY_ONE, |s| Box::pin(divided::across_shards(s))),
+    case("rebuild_work_after_a_delete_in_the_pause", ONE_SERVER, |s| {
+        Box::pin(events::delete_in_the_pause(s))
+    }),
     case("rebuild_of_5000_daily_partitions", ONE_SERVER, |s| Box::pin(events::daily_partitions(s))).long(),
     case("rebuild_with_a_large_record", ONE_SERVER, |s| Box::pin(events::large_record(s))).long(),
     case("judged_work_of_a_plain_table", 2, |s| Box::pin(judge::work(s, &judge::PLAIN))).long(),

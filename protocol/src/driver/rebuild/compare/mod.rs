@@ -9,6 +9,7 @@
 //!
 //! Results are kept in memory only, so a new process compares again.
 
+mod divisions;
 mod part_sums;
 mod partitions;
 mod scope;

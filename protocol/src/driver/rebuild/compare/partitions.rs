@@ -4,10 +4,12 @@
 //! changed is compared again before each pause, and in it. In a large one, the later rows rest on the proofs of their chunks, and
 //! [`MergedPartitions::keep_what_holds`] has all reasons to compare it again.
 
+use super::divisions::Divisions;
 use super::scope::{Scope, Shown, ask, first_batch, unseen_rows};
 use super::step::{Comparing, Difference, Progress};
 use crate::driver::rebuild::copy::Work;
-use crate::driver::rebuild::port::{Keys, Reading, RebuildPort};
+use crate::driver::rebuild::failure::hidden_rows;
+use crate::driver::rebuild::port::{Reading, RebuildPort};
 use crate::driver::rebuild::stop::{Step, waits};
 use crate::rebuild::Risk;
 use crate::rebuild::changes::Partitions;
@@ -23,7 +25,12 @@ const TRIES_MAX: u32 = 3;
 
 #[derive(Debug, Clone, Default)]
 pub(in crate::driver::rebuild) struct MergedPartitions {
+    divisions: Divisions,
     equal: BTreeMap<Scope, Equal>,
+    /// How long the queries have taken since the results last grew too old.
+    spent_ms: u64,
+    /// Without a query log, the results of changed scopes hold until this time of the monotonic clock.
+    valid_until_ms: Option<u64>,
     /// How many queries in a row have found other parts than the snapshot before them.
     tries: u32,
 }
@@ -45,7 +52,8 @@ struct Equal {
 impl MergedPartitions {
     /// Sends one query for each set of linked groups in which a scope is due.
     pub(super) async fn compare(&mut self, step: &mut Comparing<'_, '_, impl RebuildPort>) -> Step<Progress> {
-        let all = Shown::all(step, &self.equal);
+        self.divisions.update(step, &self.equal).await?;
+        let all = self.divisions.scopes(step);
         self.keep_what_holds(step, &all);
         let mut due = self.due_in_the_pause(step, &all);
         due.retain(|it| step.is_paused() || !self.is_recent(step, it));
@@ -54,7 +62,14 @@ impl MergedPartitions {
             step.check_time(of_group.iter().map(|it| it.size.bytes).sum())?;
             batches.push(first_batch(step, of_group));
         }
+        if batches.iter().any(|batch| batch[0].scope.is_range()) {
+            // Such a query cannot count the rows of whole parts, which is how the others notice a row policy.
+            let tables = [step.method.mapping.old.name.clone(), step.method.mapping.new.name.clone()];
+            step.run.port.filtered(&tables).await?.map_or(Ok(()), |table| Err(hidden_rows(&table)))?;
+        }
+        let begun_ms = step.run.now_ms();
         let answers = join_all(Vec::from_iter(batches.iter().map(|batch| ask(step, batch)))).await;
+        self.spent_ms += step.run.now_ms() - begun_ms;
         let (mut found, mut settled, mut doubt, mut failed) = (Vec::new(), 0, None, None);
         for (batch, answer) in batches.into_iter().zip(answers) {
             let group = batch[0].scope.group;
@@ -110,6 +125,8 @@ impl MergedPartitions {
         if settled < due.len() {
             return Ok(Progress::Unfinished);
         }
+        let valid_ms = self.spent_ms.max(step.run.request.threshold(RECENT_MS));
+        self.valid_until_ms.get_or_insert(step.run.now_ms() + valid_ms);
         Ok(Progress::Equal)
     }
 
@@ -128,11 +145,16 @@ impl MergedPartitions {
     }
 
     /// Forgets the results of the scopes that have changed in a way which the proofs of the chunks do not cover.
-    fn keep_what_holds<P>(&mut self, step: &mut Comparing<'_, '_, P>, all: &[Shown]) {
+    fn keep_what_holds(&mut self, step: &mut Comparing<'_, '_, impl RebuildPort>, all: &[Shown]) {
         let (doubts, mut earlier) = (step.copy.cleaner.doubts.take(), std::mem::take(&mut self.equal));
         // Only with this risk may a server lack the query log that would show a hidden change.
         let may_lack_the_log = step.run.request.accepted.contains(&Risk::LostInserts);
         let renews = may_lack_the_log && step.run.record.stage != Stage::Paused;
+        let are_old =
+            self.valid_until_ms.take_if(|until_ms| renews && *until_ms < step.run.now_ms()).is_some();
+        if are_old {
+            self.spent_ms = 0;
+        }
         for now in all {
             let Some(mut equal) = earlier.remove(&now.scope) else { continue };
             if equal.shown.digest == now.digest {
@@ -141,6 +163,7 @@ impl MergedPartitions {
                 // The versions of the parts can miss a lightweight UPDATE.
                 || equal.shown.patches != now.patches
                 || (renews && equal.attempts != step.run.record.attempts)
+                || are_old
                 // Such a merge can hide any change.
                 || equal.shown.largest_part != now.largest_part
             {
@@ -181,7 +204,7 @@ impl MergedPartitions {
 
     /// From when on the query logs must vouch for the scopes that have changed, and are not compared in the pause.
     pub(super) fn changed_since_ms(&self, step: &Comparing<'_, '_, impl RebuildPort>) -> Option<u64> {
-        let all = Shown::all(step, &self.equal);
+        let all = self.divisions.scopes(step);
         let coming = if step.is_paused() { Vec::new() } else { self.due_in_the_pause(step, &all) };
         let coming = BTreeSet::from_iter(coming.iter().map(|it| &it.scope));
         let left = all.iter().filter(|it| self.has_changed(it) && !coming.contains(&it.scope));
@@ -196,10 +219,9 @@ impl MergedPartitions {
     }
 
     pub(super) fn count(&self, step: &Comparing<'_, '_, impl RebuildPort>, compared: &mut Compared) {
-        for now in Shown::all(step, &self.equal) {
+        for now in self.divisions.scopes(step) {
             let Some(equal) = self.equal.get(&now.scope) else { continue };
-            let shares = if let Some(Keys::Share { shares, .. }) = now.scope.keys { shares } else { 1 };
-            let arrived = now.candidate_rows.saturating_sub(equal.shown.candidate_rows).div_ceil(shares);
+            let arrived = now.candidate_rows.saturating_sub(equal.shown.candidate_rows);
             compared.rows += equal.rows;
             compared.rows_left_out += equal.rows_left_out + arrived;
             compared.rows_expiring += equal.rows_expiring;

@@ -2,25 +2,23 @@
 
 use super::step::{Comparing, WHOLE_TABLE};
 use crate::driver::rebuild::failure::{Failure, hidden_rows};
-use crate::driver::rebuild::port::{Comparison, Keys, Merging, Reading, RebuildPort};
+use crate::driver::rebuild::port::{Comparison, Merging, Reading, RebuildPort};
 use crate::driver::rebuild::reader::Reader;
 use crate::observation::parts::{Ends, Part, Parts};
 use crate::observation::rebuild::Both;
 use crate::rebuild::chunk::{ByShard, Size};
+use crate::rebuild::division::Keys;
 use crate::rebuild::sources::moving;
 use crate::record::rebuild::Rebuild;
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::finding::Finding;
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::sync::Arc;
 
 /// A statement takes further partitions until it has so many rows, or so many parts. FINAL needs memory for each part.
 const ROWS_MAX: u64 = 32 << 20;
 const PARTS_MAX: usize = 256;
-/// After so many failures for lack of memory, GROUP BY takes the place of FINAL, because it can spill to disk.
-const HALVINGS_FOR_FINAL: u32 = 3;
-/// A query with GROUP BY takes a share of the keys with about so many rows in both tables together.
-const SHARE_ROWS: u64 = 256 << 20;
 /// Under inserts, a part up to this size may merge all the time.
 const SMALL_PART_BYTES: u64 = 16 << 20;
 /// A row that expires this soon may be gone from one of the tables.
@@ -41,7 +39,7 @@ pub(super) struct Scope {
 pub(super) struct Shown {
     pub(super) scope: Scope,
     /// The watermarks of each linked group.
-    pub(super) copied: Vec<Ends>,
+    pub(super) copied: Arc<[Ends]>,
     /// It covers the watermarks, and the parts of both tables.
     pub(super) digest: Digest,
     pub(super) patches: u64,
@@ -62,20 +60,20 @@ impl Scope {
         Some(self.partition.as_str()).filter(|id| *id != WHOLE_TABLE)
     }
 
+    /// Whether its query reads only a range of the sorting key.
+    pub(super) fn is_range(&self) -> bool {
+        self.keys.as_ref().and_then(Keys::range).is_some()
+    }
+
     fn parts<'a>(&self, all: &'a Parts) -> &'a [Part] {
         self.only().map_or(&all.list, |id| all.of(id))
     }
 }
 
 impl Shown {
-    /// They are in the order of their groups. A partition is divided as it was for the `results` that it has.
-    pub(super) fn all<T>(
-        step: &Comparing<'_, '_, impl RebuildPort>,
-        results: &BTreeMap<Scope, T>,
-    ) -> Vec<Self> {
-        let (record, method, halvings) = (&step.run.record, step.method, step.effort(None).halvings);
-        let groups_rows =
-            method.mapping.new.merges_rows() && (method.criteria.regroups || halvings >= HALVINGS_FOR_FINAL);
+    /// Gives each scope with all its keys, in the order of their groups.
+    pub(super) fn undivided<P>(step: &Comparing<'_, '_, P>) -> Vec<Self> {
+        let (record, method) = (&step.run.record, step.method);
         let mut all = Vec::new();
         let mut sets = Vec::from_iter((0..record.groups.len()).map(|group| read_together(record, group)));
         sets.dedup();
@@ -89,23 +87,7 @@ impl Shown {
                 None => [WHOLE_TABLE.to_owned()].into(),
             };
             for partition in partitions {
-                let whole = Self::of(step, Scope { group: linked.start, partition, keys: None });
-                let earlier = results.range(&whole.scope..).next().map(|(scope, _)| scope);
-                let shares = match earlier
-                    .filter(|it| it.group == linked.start && it.partition == whole.scope.partition)
-                {
-                    Some(Scope { keys: Some(Keys::Share { shares, .. }), .. }) => *shares,
-                    None if groups_rows => {
-                        (whole.size.rows << halvings).div_ceil(step.run.request.threshold(SHARE_ROWS)).max(1)
-                    }
-                    _ => {
-                        all.push(whole);
-                        continue;
-                    }
-                };
-                let share =
-                    |keys| Self { scope: Scope { keys: Some(keys), ..whole.scope.clone() }, ..whole.clone() };
-                all.extend(Keys::shares(shares).map(share));
+                all.push(Self::of(step, Scope { group: linked.start, partition, keys: None }));
             }
         }
         all
@@ -138,7 +120,7 @@ impl Shown {
         let largest = parts.old.iter().max_by_key(|part| part.bytes).filter(|part| part.bytes > small_bytes);
         Self {
             scope,
-            copied,
+            copied: copied.into(),
             digest: digest.digest(),
             patches,
             largest_part: largest.map(|part| (part.partition.clone(), part.min_block..part.max_block + 1)),
@@ -176,7 +158,7 @@ pub(super) async fn ask(
     let Scope { group, partition, keys } = &batch[0].scope;
     let mut copied = ByShard::new();
     for shown in batch {
-        for (copier, ends) in step.copiers[*group..].iter().zip(&shown.copied) {
+        for (copier, ends) in step.copiers[*group..].iter().zip(shown.copied.iter()) {
             copied.entry(step.method.shard_of(&copier.server.uuid)).or_default().extend(ends.clone());
         }
     }
@@ -184,7 +166,7 @@ pub(super) async fn ask(
         partitions: (partition != WHOLE_TABLE)
             .then(|| batch.iter().map(|it| it.scope.partition.clone()).collect()),
         copied,
-        keys: *keys,
+        keys: keys.clone(),
         alive_at_seconds: step.as_of_ms / 1_000 + EXPIRY_MARGIN_SECONDS,
     };
     let effort = step.effort(step.throttle(batch.iter().map(|it| it.size.bytes).sum()));
@@ -208,7 +190,9 @@ pub(super) fn unseen_rows<P>(
             };
             for part in batch.iter().flat_map(|it| it.scope.parts(&table.parts)).filter(is_compared) {
                 match seen.get(&(&table.name.table, step.method.shard_of(&copier.server.uuid), &part.name)) {
-                    Some(rows) if *rows < part.rows => return Err(hidden_rows(&table.name)),
+                    Some(rows) if *rows < part.rows && !batch[0].scope.is_range() => {
+                        return Err(hidden_rows(&table.name));
+                    }
                     Some(_) => {}
                     None => unseen += part.rows,
                 }

@@ -3,8 +3,8 @@
 //! The target keeps getting rows that the candidate lacks yet. So a key is judged once all its parts are older than the copy, and the
 //! pause reads only the keys of the newest parts.
 
-use super::keys::queries;
 use super::pace::{Pace, Work};
+use super::search::{new_keys, rows_max};
 use crate::driver::rebuild::copier::{Copier, members};
 use crate::driver::rebuild::pair::{Pair, sync_all};
 use crate::driver::rebuild::port::{Question, RebuildPort, Tally};
@@ -15,6 +15,7 @@ use crate::observation::parts::Ends;
 use crate::rebuild::backfill::history::Loss;
 use crate::rebuild::changes::Partitions;
 use crate::rebuild::chunk::{Across, Ranges, Size, uncopied};
+use crate::rebuild::division::{Grouping, common_elements};
 use crate::rebuild::method::{Method, Unit};
 use crate::record::rebuild::Stage;
 use crate::types::code::ErrorCode;
@@ -134,8 +135,19 @@ impl Comparison {
                 read.iter().map(|it| it.tables.old.parts.rows() + it.tables.new.parts.rows()).sum();
             let (reader, now_seconds) =
                 (Reader { port: run.port, method, server: copier.server }, copier.server.now_seconds());
-            for keys in queries(run.request, judged.map(|_| new_rows), all_rows, effort) {
+            let grouping = Grouping {
+                elements: dividing_elements(method),
+                rows: all_rows,
+                rows_max: rows_max(run.request, effort),
+            };
+            let each = match judged.and_then(|_| new_keys(run.request, new_rows, effort)) {
+                Some(keys) => Ok(vec![keys]),
+                None => reader.divide(&grouping, None, effort).await,
+            };
+            let what = "the comparison with the target";
+            for keys in each.map_err(|it| pace.failed(Work::Scan, what, copier.server, it))? {
                 let ask = |across| {
+                    let keys = keys.clone();
                     reader.read(Question::Lost { ranges: ranges.clone(), keys, now_seconds, across }, effort)
                 };
                 let mut answer = ask(all_shards.clone()).await;
@@ -147,14 +159,19 @@ impl Comparison {
                     self.reach = Reach::Denied;
                     answer = ask(None).await;
                 }
-                found.extend(answer.map_err(|it| {
-                    pace.failed(Work::Scan, "the comparison with the target", copier.server, it)
-                })?);
+                found.extend(answer.map_err(|it| pace.failed(Work::Scan, what, copier.server, it))?);
                 pace.succeeded(Work::Scan);
             }
         }
         Ok(found)
     }
+}
+
+/// There are none if a source has a TTL, because each query then reads that source, which no range of the target's key narrows.
+fn dividing_elements(method: &Method) -> Vec<String> {
+    let backfill = method.variant.backfill().filter(|_| method.feeds().all(|(_, it)| it.expiry.is_empty()));
+    let Some(backfill) = backfill else { return Vec::new() };
+    common_elements(&method.mapping, &Vec::from_iter(backfill.history.key.iter().map(|it| it.old.clone())))
 }
 
 /// Prepares a query over all shards. There is none unless each shard has its own rows.

@@ -10,6 +10,7 @@ mod order;
 mod pace;
 mod policies;
 mod round;
+mod search;
 mod setback;
 mod transfer;
 
@@ -26,6 +27,8 @@ use crate::record::rebuild::{Group, Stage};
 use cleanup::Cleaner;
 pub(super) use cleanup::is_comparable;
 use history::Comparison;
+use keys::Scanner;
+pub(super) use keys::follow_accepted_risks;
 use merges::Merges;
 use numbering::Numbering;
 use order::Waiting;
@@ -40,6 +43,7 @@ pub(super) struct CopyState {
     pub(super) cleaner: Cleaner,
     pub(super) pace: Pace,
     pub(super) history: Comparison,
+    pub(super) scanner: Scanner,
     merges: Merges,
     numbering: Numbering,
     /// Each group of the record has its own.
@@ -102,7 +106,7 @@ impl CopyState {
                 return Ok(RoundEnd::Behind);
             }
             tail_bytes += waiting.hold_back(round, &mut goals);
-            let mut scanned = keys::scan(round, &goals, &committed).await?;
+            let mut scanned = self.scanner.scan(round, &goals, &committed).await?;
             if has_tails && !put_the_bulk_first(round, &mut scanned) {
                 return Ok(RoundEnd::Behind);
             }

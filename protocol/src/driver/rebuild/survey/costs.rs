@@ -3,8 +3,10 @@
 use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::RebuildPort;
 use crate::driver::rebuild::request::Request;
+use crate::observation::parts::Parts;
 use crate::rebuild::bulk::TAIL_BYTES_MAX;
 use crate::rebuild::chunk::Size;
+use crate::rebuild::lookup::may_read_all_keys;
 use crate::rebuild::method::{Method, Unit};
 use crate::rebuild::replay::Outcome;
 use crate::types::finding::Finding;
@@ -12,6 +14,8 @@ use std::collections::BTreeSet;
 
 /// A mutation of this age may well come again.
 const LATELY_SECONDS: u64 = 86_400;
+/// A scan reads the keys of about so many rows in a millisecond.
+const KEYS_PER_MS: u64 = 10_000;
 
 pub(super) async fn warnings(
     port: &impl RebuildPort,
@@ -20,7 +24,8 @@ pub(super) async fn warnings(
     copiers: &[Pair<'_>],
 ) -> Result<BTreeSet<String>, Finding> {
     let mut warnings = BTreeSet::new();
-    for Pair { server, .. } in copiers {
+    for Pair { server, tables } in copiers {
+        warnings.extend(of_scans(request, method, &tables.old.parts).map(str::to_owned));
         for own in method.each_in_use() {
             let Some(table) = server.named(&own.mapping.old.name) else { continue };
             let name = &table.name.table;
@@ -50,4 +55,26 @@ pub(super) async fn warnings(
         }
     }
     Ok(warnings)
+}
+
+/// Y-11: says if the scan of the last rows is skipped, or may be too slow for the pause.
+fn of_scans(request: &Request, method: &Method, target: &Parts) -> Option<&'static str> {
+    if !method.can_skip_scans() {
+        return None;
+    }
+    if request.skips_last_scans() {
+        return Some(
+            "with UncheckedKeys, the rows that arrive after the main copy merge by the new keys without a scan, as those after the switch do",
+        );
+    }
+    let rows = if method.scans_each_partition_alone() && method.keeps_partitions() {
+        target.partitions().values().map(|it| it.rows).max()?
+    } else {
+        target.rows()
+    };
+    // The rehearsal counts its time twice.
+    let is_slow = 2 * rows > request.threshold(KEYS_PER_MS * request.max_pause_ms);
+    (is_slow && method.scans.iter().any(|scan| may_read_all_keys(scan, method))).then_some(
+        "new rows may need a scan of all keys, which is likely too slow for the pause; raise maxPauseSeconds (--max-pause), or add UncheckedKeys to spec.accept (--accept) to let the last rows merge by the new keys unscanned",
+    )
 }

@@ -4,11 +4,12 @@
 use super::backfill::{unsteady_functions, unusable};
 use crate::driver::rebuild::failure::refused;
 use crate::driver::rebuild::pair::Pair;
-use crate::driver::rebuild::port::{Comparison, Effort, Keys, Merging, Question, RebuildPort};
+use crate::driver::rebuild::port::{Comparison, Effort, Merging, Question, RebuildPort};
 use crate::driver::rebuild::reader::{NOT_DETERMINISTIC, Reader};
 use crate::driver::rebuild::request::Request;
 use crate::observation::rebuild::Table;
 use crate::rebuild::chunk::{ByShard, Chunk, Ranges};
+use crate::rebuild::division::Keys;
 use crate::rebuild::identity::Scan;
 use crate::rebuild::mapping::invalid_expression;
 use crate::rebuild::method::Method;
@@ -203,6 +204,6 @@ fn comparisons(method: &Method) -> Vec<Comparison> {
         };
         return vec![of(false), of(true)];
     }
-    let keys = method.criteria.regroups.then_some(Keys::Share { share: 0, shares: 1 });
+    let keys = method.criteria.regroups.then(Keys::all);
     vec![Comparison::Merged(Merging { partitions: Some([].into()), keys, ..Merging::default() })]
 }

@@ -10,6 +10,7 @@ use serde::Deserialize;
 #[derive(Deserialize)]
 pub struct Bill {
     pub read_rows: u64,
+    /// These are the rows of the inserted parts. The query log counts a row twice if `cluster()` keeps it on its shard.
     written_rows: u64,
     /// This counts the operator's own queries of the tables too.
     largest_read_in_the_pause: u64,
@@ -49,13 +50,16 @@ impl Bill {
         let query = format!(
             "WITH (SELECT max(event_time_microseconds) FROM {log} AND query LIKE 'ALTER TABLE %`{}` MODIFY SETTING max_parts_in_total = \\'0\\'%') AS paused, \
              (SELECT max(event_time_microseconds) FROM {log} AND query LIKE '%EXCHANGE TABLES%' AND query_kind = 'Rename') AS switched, \
-             (SELECT (sum(read_rows), sum(written_rows)) FROM {log} AND user = '{USER}' AND is_initial_query) AS total, \
+             (SELECT sum(read_rows) FROM {log} AND user = '{USER}' AND is_initial_query) AS read, \
+             (SELECT sum(rows) FROM clusterAllReplicas(main, system.part_log) WHERE event_type = 'NewPart' \
+             AND database = '{{db}}' AND table = '{}') AS written, \
              (SELECT max((read_rows, query)) FROM {log} AND user != currentUser() \
              AND event_time_microseconds BETWEEN paused AND switched AND arrayExists(it -> startsWith(it, '{{db}}.'), tables)) AS largest \
-             SELECT total.1 AS read_rows, total.2 AS written_rows, largest.1 AS largest_read_in_the_pause, largest.2 AS largest_query_in_the_pause, \
+             SELECT read AS read_rows, written AS written_rows, largest.1 AS largest_read_in_the_pause, largest.2 AS largest_query_in_the_pause, \
              {} AS mutated_in_the_target, {} AS mutated_in_the_candidate WHERE paused BETWEEN 1 AND switched \
              SETTINGS output_format_json_quote_64bit_integers = 0, prefer_column_name_to_alias = 1 FORMAT JSONEachRow",
             trial.target,
+            trial.candidate,
             mutated(target),
             mutated(candidate),
         );
@@ -76,6 +80,7 @@ impl Bill {
 
     /// The table had so many rows at first. Its large parts have about a tenth of them each, or more.
     pub fn is_fair(&self, rows: u64) -> Result<()> {
+        at_most("the first rows, against those written,", rows * 99 / 100, self.written_rows)?;
         at_most("rows written", self.written_rows, rows * 13 / 10)?;
         let largest = format!("rows read in the pause by {}", self.largest_query_in_the_pause);
         at_most(&largest, self.largest_read_in_the_pause, rows / 10)?;

@@ -20,6 +20,7 @@ pub struct Scenario {
     pub new: Design,
     /// What the user wants to read of the rows in `{rows}`, whether those have merged or not.
     pub read: &'static str,
+    pub accept: &'static [&'static str],
 }
 
 pub const MONTHLY: Design = ("MergeTree", "PARTITION BY toYYYYMM(at) ORDER BY (site, id)");
@@ -31,6 +32,7 @@ pub const PLAIN: Scenario = Scenario {
     old: MONTHLY,
     new: ("MergeTree", "PARTITION BY toYYYYMM(at) ORDER BY (site, at)"),
     read: "SELECT id, site, at, url, seconds FROM {rows}",
+    accept: &[],
 };
 pub const REPLACING: Scenario = Scenario {
     old: UNPARTITIONED,
@@ -38,8 +40,11 @@ pub const REPLACING: Scenario = Scenario {
     read: "SELECT id, site, max(at), argMax(url, at), argMax(seconds, at) FROM {rows} GROUP BY id, site",
     ..PLAIN
 };
-pub const LONGER_KEY: Scenario =
-    Scenario { new: ("ReplacingMergeTree(at)", "ORDER BY (url, id, site)"), ..REPLACING };
+pub const LONGER_KEY: Scenario = Scenario {
+    new: ("ReplacingMergeTree(at)", "ORDER BY (url, id, site)"),
+    accept: &["UncheckedKeys"],
+    ..REPLACING
+};
 pub const NEW_ENGINE: Scenario =
     Scenario { new: ("ReplacingMergeTree", "PARTITION BY toYYYYMM(at) ORDER BY (site, id, at)"), ..PLAIN };
 pub const ROLLUP: Scenario = Scenario {
@@ -65,7 +70,7 @@ impl Variant {
 impl Scenario {
     pub fn spec(&self, trial: &Trial<'_>) -> Value {
         match self.variant {
-            Variant::Rebuild => json!({}),
+            Variant::Rebuild => json!({"accept": self.accept}),
             // The rows that the source's TTL deletes meanwhile are history.
             Variant::Backfill => json!({"backfill": {}, "accept": ["LostHistory"]}),
             Variant::Rebalance => {

@@ -3,12 +3,12 @@
 smallThresholds: true
 steps:
   - sql: |
-      CREATE TABLE target (id UInt64, month UInt8) ENGINE = ReplicatedMergeTree('/{db}/target', 'r1') ORDER BY id;
+      CREATE TABLE target (id UInt64, month UInt8) ENGINE = ReplicatedMergeTree('/{db}/target', 'r1') ORDER BY month;
       CREATE TABLE target__pub_new (id UInt64, month UInt8)
         ENGINE = ReplicatedReplacingMergeTree('/{db}/target__pub_new', 'r1') ORDER BY id;
-      INSERT INTO target SELECT number % 1250000, 0 FROM numbers(1250001);
-  - rebuild: {candidate: target__pub_new, accept: [ChangedColumns], cutover: Manual}
-  - expect: {status: Failed, error: [some rows have the same sorting key]}
+      INSERT INTO target SELECT number % 1250000, number = 0 FROM numbers(1250001);
+  - rebuild: {candidate: target__pub_new, accept: [ChangedColumns, Deduplication], cutover: Manual}
+  - expect: {status: Failed, error: [the same key and version]}
   - sql: SYSTEM FLUSH LOGS
   - rows:
       of: |

@@ -1,0 +1,57 @@
+//! Y-11, Y-15: the SQL that samples the sorting key, and selects a range of it.
+
+use super::shards::everywhere;
+use crate::clickhouse::sql::{literal, literals};
+use publication_protocol::unstable::rebuild::{Border, KeyRange, Method};
+use std::collections::BTreeSet;
+
+/// Every value of these types is either below a border or not. That does not hold for NULL and NaN.
+const ORDERED_TYPES: &str = "U?Int|Bool|Decimal|Date(32)?\\b|String|FixedString|UUID|Enum|IPv";
+/// A longer key does not become a border.
+const BORDER_DIGITS_MAX: usize = 400;
+/// Beyond this number, the last range takes all further keys.
+const SAMPLES_MAX: usize = 2_000;
+
+/// The answer to `Question::Borders`. Each row has the values of one key up to the first of another type, each with a comma after it.
+pub(super) fn sample(
+    method: &Method,
+    elements: &[String],
+    partitions: Option<&BTreeSet<String>>,
+    step: u64,
+) -> String {
+    // A query across shards must not depend on the time zone of each server.
+    let times = if method.is_of_a_rebuild() { "DateTime" } else { "DateTime.*'" };
+    let types = literal(&format!("^(LowCardinality\\()?({ORDERED_TYPES}|{times})"));
+    let text = elements.iter().rev().fold("''".to_owned(), |rest, element| {
+        format!("if(match(toTypeName({element}), {types}), concat(hex(ifNull(toString({element}), '')), ',', {rest}), '')")
+    });
+    format!(
+        "SELECT __partition, toUInt64(1) AS __rows, toUInt64(0) AS __hash FROM \
+         (SELECT CAST({text}, 'String') AS __partition, tuple({}) AS __key FROM {} WHERE {} AND rand() % {step} = 0) \
+         WHERE length(__partition) BETWEEN 1 AND {BORDER_DIGITS_MAX} ORDER BY __key LIMIT {SAMPLES_MAX}",
+        elements.join(", "),
+        everywhere(method, &method.mapping.old.name),
+        in_partitions(partitions),
+    )
+}
+
+/// `None` stands for all partitions.
+pub(super) fn in_partitions(ids: Option<&BTreeSet<String>>) -> String {
+    let listed = ids.map(|ids| literals(ids.iter().map(String::as_str).chain([""])));
+    listed.map_or("1".to_owned(), |ids| format!("_partition_id IN ({ids})"))
+}
+
+/// `None` stands for all keys.
+pub(super) fn in_range(range: Option<&KeyRange>) -> String {
+    let Some(KeyRange { elements, from, until, .. }) = range else { return "1".to_owned() };
+    let from = from.iter().map(|border| format!("NOT {}", is_below(elements, border)));
+    Vec::from_iter(from.chain(until.iter().map(|border| is_below(elements, border)))).join(" AND ")
+}
+
+/// The primary index does not narrow a comparison of tuples, so this one is spelled out.
+fn is_below(elements: &[String], border: &Border) -> String {
+    elements.iter().zip(border).rev().fold("0".to_owned(), |rest, (element, digits)| {
+        let value = format!("CAST(unhex({}), toTypeName({element}))", literal(digits));
+        format!("(({element}) < {value} OR (({element}) = {value} AND {rest}))")
+    })
+}
