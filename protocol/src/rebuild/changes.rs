@@ -6,8 +6,8 @@
 
 use super::chunk::is_border;
 use super::method::Method;
-use super::sources::{MOVING, moving};
-use crate::observation::parts::{Ends, Part, Parts};
+use super::sources::{MOVING, moving, prefix_of};
+use crate::observation::parts::{Part, Parts};
 use crate::observation::rebuild::Both;
 use crate::record::rebuild::{Checkpoint, Group, Proved, Watermark};
 use std::collections::BTreeSet;
@@ -40,7 +40,6 @@ pub(crate) fn void(groups: &mut [Group], method: &Method, partitions: &Partition
             group.sliced.take_if(|it| keys.contains(&it.partition));
             group.checkpoint = None;
             keys.iter().for_each(|key| _ = group.copied.remove(key));
-            group.bulk.iter_mut().for_each(|bulk| _ = bulk.watermarks.remove(id));
             if had_rows {
                 group.proved.get_or_insert_default().void.insert(id.to_owned());
             }
@@ -104,21 +103,17 @@ fn return_to_checkpoint(group: &mut Group) {
     group.sliced = None;
     group.copied = copied;
     group.ledger = ledger;
-    delete_from(group, candidate_ends);
-}
-
-/// Has the candidate's blocks from these on deleted.
-pub(super) fn delete_from(group: &mut Group, candidate_ends: Ends) {
     let proved = group.proved.get_or_insert_default();
     proved.ends = candidate_ends;
-    proved.void_tails.clear();
     proved.is_deleting = true;
 }
 
 fn undo_slices(group: &mut Group) {
     let Some(sliced) = group.sliced.take() else { return };
     group.ledger = sliced.ledger;
-    group.rewind(sliced.partition, sliced.before);
+    // What the record knows of the partition's mutations stays.
+    let Watermark { mutation, is_inferred, .. } = group.watermark(&sliced.partition);
+    group.copied.insert(sliced.partition, Watermark { mutation, is_inferred, ..sliced.before });
     let proved = group.proved.get_or_insert_default();
     proved.ends.extend(sliced.candidate_ends);
     proved.is_deleting = true;
@@ -144,7 +139,12 @@ pub(crate) fn changed(group: &Group, old: &Parts, before: Option<&Parts>, now_se
         };
         let reached = 0..done.end.max(done.scanned);
         let is_harmless = || before.is_some_and(|it| it.within(id, &reached).iter().all(is_kept));
-        (is_mutated || old.blocks_below(id, done.end) < done.blocks) && !is_harmless()
+        // Y-13: the check of history has counted on a view's tail, also if that has been deleted from the candidate since.
+        let has_lost_its_tail = done.scanned > done.end
+            && !matches!(prefix_of(id), "" | MOVING)
+            && before
+                .is_some_and(|it| old.blocks_below(id, done.scanned) < it.blocks_below(id, done.scanned));
+        (is_mutated || has_lost_its_tail || old.blocks_below(id, done.end) < done.blocks) && !is_harmless()
     };
     group.copied.iter().filter(has_changed).map(|(id, _)| id.clone()).collect()
 }

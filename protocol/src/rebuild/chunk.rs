@@ -161,7 +161,6 @@ impl Chunk {
         for (id, range) in &self.ranges {
             let before = group.watermark(id);
             let mut after = Watermark { end: range.end, rows: source.rows_below(id, range.end), ..before };
-            after.accept(source, id);
             if let Some(Slice { part, offsets }) = &self.slice {
                 let mut sliced =
                     group.sliced.take().unwrap_or_else(|| Sliced::new(part, before, group.ledger.clone()));
@@ -172,9 +171,11 @@ impl Chunk {
                 after.rows -= part.rows - offsets.end;
                 group.sliced = (offsets.end < part.rows).then_some(sliced);
             }
-            if let Some(bulk) = &mut group.bulk {
-                bulk.watermarks.entry(id.clone()).or_insert(before);
+            if group.bulk.is_some() {
+                after.tail.length += after.end - before.end;
+                after.tail.rows += after.rows.saturating_sub(before.rows);
             }
+            after.accept(source, id);
             group.copied.insert(id.clone(), after);
         }
     }

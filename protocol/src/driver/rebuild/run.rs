@@ -6,7 +6,7 @@ use super::request::Request;
 use super::stop::Step;
 use super::view::View;
 use crate::observation::rebuild::TableSnapshot;
-use crate::rebuild::sources;
+use crate::rebuild::{bulk, sources};
 use crate::record::rebuild::{Rebuild, Stage};
 
 /// A pass that has the record.
@@ -25,6 +25,7 @@ pub(super) struct Run<'a, P> {
 
 impl<P: RebuildPort> Run<'_, P> {
     pub(super) async fn save(&mut self) -> Step<()> {
+        bulk::make_room(&mut self.record);
         self.journal.write(&self.record).await?;
         *self.version = self.journal.version();
         self.view.record = Some(self.record.clone());

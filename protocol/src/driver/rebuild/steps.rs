@@ -3,7 +3,7 @@
 use super::closing::Closing;
 use super::compare::Comparer;
 use super::copier::{Copier, VIEW_CHANGED, changed, ends_of_views};
-use super::copy::{CopyState, RoundEnd, correct, follow_accepted_risks};
+use super::copy::{CopyState, RoundEnd, correct, follow_accepted_risks, give_up_merged_tails};
 use super::drain::send_queued_inserts;
 use super::pair::{Pair, check_kept};
 use super::pause;
@@ -16,6 +16,7 @@ use super::request::{Readiness, Request, Wish};
 use super::run::Run;
 use super::stop::{IDLE_MS, RETRY_MS, Step, Stop, waits, within};
 use super::survey::{Survey, Surveyor, survey};
+use crate::rebuild::bulk::undo_all_tails;
 use crate::rebuild::changes::void_all;
 use crate::rebuild::chunk::Chunk;
 use crate::rebuild::method::Method;
@@ -368,11 +369,15 @@ async fn follow_kept_partitions(run: &mut Run<'_, impl RebuildPort>, method: &Me
     let Some((kept, wanted)) = both.filter(|(kept, wanted)| kept != wanted) else { return Ok(()) };
     let (added, snapshot) = (wanted - kept, run.snapshot().await);
     check_kept(&added, &Pair::all(&run.record.names, &snapshot)?)?;
+    let (keeps_all, copiers) = (kept.is_subset(wanted), Copier::all(&run.record, &snapshot)?);
+    give_up_merged_tails(&mut run.record, method, &copiers);
     let mut groups = run.record.groups.clone();
-    if !kept.is_subset(wanted) {
+    // The ledger of the bulk has the rows that are about to be deleted, so the copy could not return to it later.
+    undo_all_tails(&mut groups);
+    if !keeps_all {
         void_all(&mut groups);
     }
-    for (group, Copier { server, .. }) in groups.iter_mut().zip(Copier::all(&run.record, &snapshot)?) {
+    for (group, Copier { server, .. }) in groups.iter_mut().zip(copiers) {
         let proved = group.proved.get_or_insert_default();
         proved.void.extend(added.clone());
         let Some((ledger, (method, _))) = group.ledger.as_mut().zip(method.feeds().next()) else { continue };

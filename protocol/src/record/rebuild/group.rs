@@ -49,15 +49,18 @@ impl Group {
 
     /// The copy agrees with the target as it is now.
     pub(crate) fn accept_target(&mut self, old: &Parts) {
-        let of_the_bulk = self.bulk.iter_mut().flat_map(|it| &mut it.watermarks);
-        self.copied.iter_mut().chain(of_the_bulk).for_each(|(id, watermark)| watermark.accept(old, id));
+        self.copied.iter_mut().for_each(|(id, watermark)| watermark.accept(old, id));
     }
 
-    /// Has a partition copied again from an earlier watermark on. What the record knows of its mutations stays.
-    pub(crate) fn rewind(&mut self, id: String, earlier: Watermark) {
-        let Watermark { mutation, is_inferred, .. } = self.watermark(&id);
-        self.sliced.take_if(|it| it.partition == id);
-        self.copied.insert(id, Watermark { mutation, is_inferred, ..earlier });
+    /// The unproved blocks of this candidate have passed their proof.
+    pub(crate) fn accept_chunk(&mut self, new: &Parts) {
+        let added = self.unproved(new);
+        if let Some(bulk) = &mut self.bulk {
+            for (id, blocks) in added {
+                bulk.candidate_ends.entry(id).or_insert(blocks.start);
+            }
+        }
+        self.accept_candidate(new);
     }
 
     /// Every row of this candidate is proved.
@@ -92,6 +95,17 @@ pub(crate) struct Watermark {
     pub(crate) is_inferred: bool,
     /// Y-11: the keys are scanned below this block, as they are below `end`.
     pub(crate) scanned: u64,
+    pub(crate) tail: Tail,
+}
+
+/// Y-3: what a watermark has gained since the [`Bulk`]. These differences take less room than a second watermark.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
+pub(crate) struct Tail {
+    /// How far its end has moved.
+    pub(crate) length: u64,
+    pub(crate) rows: u64,
+    /// How many of these block numbers no part covers.
+    gaps: u64,
 }
 
 impl Watermark {
@@ -104,9 +118,24 @@ impl Watermark {
     pub(crate) fn accept(&mut self, old: &Parts, id: &str) {
         let first_block = old.of(id).first().map(|part| part.min_block);
         self.blocks = old.blocks_below(id, self.end);
+        let in_the_bulk = old.blocks_below(id, self.end - self.tail.length);
+        self.tail.gaps = self.tail.length.saturating_sub(self.blocks - in_the_bulk);
         self.mutation = old.mutations.get(id).copied().max(first_block).unwrap_or(0).max(self.mutation);
         if self.scanned <= self.end {
             self.scanned = 0;
+        }
+    }
+
+    /// The watermark at the end of the bulk. What the record knows of the partition's mutations and scans stays.
+    pub(crate) fn without_tail(self) -> Self {
+        let Tail { length, rows, gaps } = self.tail;
+        Self {
+            end: self.end - length,
+            rows: self.rows.saturating_sub(rows),
+            blocks: (self.blocks + gaps).saturating_sub(length),
+            scanned: if length > 0 { self.scanned.max(self.end) } else { self.scanned },
+            tail: Tail::default(),
+            ..self
         }
     }
 }
@@ -114,6 +143,7 @@ impl Watermark {
 impl From<Watermark> for Vec<u64> {
     fn from(it: Watermark) -> Self {
         let mut list = vec![it.end, it.rows, it.blocks, it.mutation, it.is_inferred.into(), it.scanned];
+        list.extend([it.tail.length, it.tail.rows, it.tail.gaps]);
         while list.len() > 2 && list.last() == Some(&0) {
             list.pop();
         }
@@ -125,11 +155,15 @@ impl TryFrom<Vec<u64>> for Watermark {
     type Error = &'static str;
 
     fn try_from(mut list: Vec<u64>) -> Result<Self, Self::Error> {
-        list.resize(list.len().max(6), 0);
-        let [end, rows, blocks, mutation, inferred, scanned] = list[..] else {
+        list.resize(list.len().max(9), 0);
+        let [end, rows, blocks, mutation, inferred, scanned, length, tail_rows, gaps] = list[..] else {
             return Err("too many numbers");
         };
-        Ok(Self { end, rows, blocks, mutation, is_inferred: inferred != 0, scanned })
+        if length > end {
+            return Err("a tail is longer than its partition");
+        }
+        let tail = Tail { length, rows: tail_rows, gaps };
+        Ok(Self { end, rows, blocks, mutation, is_inferred: inferred != 0, scanned, tail })
     }
 }
 
@@ -187,9 +221,10 @@ impl Sliced {
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct Bulk {
-    /// It has only the partitions that have had a chunk since.
-    pub(crate) watermarks: BTreeMap<String, Watermark>,
+    /// It has only the partitions of the candidate that have got rows since.
     pub(crate) candidate_ends: Ends,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) ledger: Option<Ledger>,
 }
 
 /// Y-14: a group before any group began its present slices. The blocks of a candidate do not show whose slices they have.

@@ -7,7 +7,7 @@ mod variants;
 
 pub use compared::Compared;
 pub(crate) use compared::{Contents, Sum};
-pub(crate) use group::{Bulk, Checkpoint, ExpiringPart, Group, Open, Proved, Seal, Sliced, Watermark};
+pub(crate) use group::{Bulk, Checkpoint, ExpiringPart, Group, Open, Proved, Seal, Sliced, Tail, Watermark};
 pub use variants::Variant;
 pub(crate) use variants::{Backfilling, Rebalancing, Route};
 

@@ -5,6 +5,7 @@ mod live;
 mod neighbours;
 mod refusals;
 mod sessions;
+mod tails;
 
 use super::kills::{EVERY_STEP, SECOND_SERVER, Step, Victim};
 use super::trial::{Table, Trial, has_outcome, is_selected, play_all, same_rows};
@@ -45,6 +46,7 @@ pub const CASES: &[Case] = &[
     case("rebalance_of_a_part_that_merges_before_its_scan", TWO_BY_ONE, |s| {
         Box::pin(contests::merged_before_the_scan(s))
     }),
+    case("rebalance_of_late_rows_copies_only_the_tails_again", TWO_BY_ONE, |s| Box::pin(tails::late_rows(s))),
     case("rebalance_refusals", TWO_BY_ONE, |s| Box::pin(refusals::of_tables(s))),
     case("rebalance_after_other_weights_or_without_room", TWO_BY_ONE, |s| Box::pin(refusals::of_servers(s))),
     // A rebalance differs from a rebuild in chunks that go to another shard, and in shards that must all switch.

@@ -13,7 +13,7 @@ use crate::driver::rebuild::stop::{Step, waits};
 use crate::observation::parts::Parts;
 use crate::observation::rebuild::Both;
 use crate::rebuild::changes::{Partitions, is_candidate_intact, may_miss_expired_rows};
-use crate::rebuild::chunk::Size;
+use crate::rebuild::chunk::{Ranges, Size};
 use crate::rebuild::method::Method;
 use crate::rebuild::replay::{Outcome, Replay, mutations_since};
 use crate::rebuild::tails::Tails;
@@ -22,6 +22,9 @@ use crate::record::rebuild::{Group, Rebuild, Stage};
 use crate::types::rule::Rule;
 use std::collections::BTreeMap;
 use std::ops::Range;
+
+/// A DELETE lists the blocks of each partition, and Keeper has to store its text.
+const PARTITIONS_MAX: usize = 1_000;
 
 #[derive(Debug, Clone, Default)]
 pub(in crate::driver::rebuild) struct Cleaner {
@@ -54,6 +57,18 @@ fn is_clean(group: &Group, method: &Method, copier: &Copier<'_>) -> bool {
         && !may_miss_expired_rows(group, method, copier.tables.old.parts.last_mutation)
 }
 
+/// Lets the tails that can no longer be taken back count as bulk.
+pub(in crate::driver::rebuild) fn give_up_merged_tails(
+    record: &mut Rebuild,
+    method: &Method,
+    copiers: &[Copier<'_>],
+) {
+    let parts = Vec::from_iter(copiers.iter().map(Copier::parts));
+    for linked in record.all_linked() {
+        bulk::give_up_merged_tails(&mut record.groups[linked.clone()], method, &parts[linked]);
+    }
+}
+
 impl Cleaner {
     /// Deletes the candidate's rows that are not proved, or no longer right. It is true if there were any.
     pub(super) async fn delete_unproved(
@@ -62,7 +77,8 @@ impl Cleaner {
         tails: &mut [Tails],
     ) -> Step<bool> {
         let (method, copiers) = (round.method, round.copiers);
-        let mut replays = Vec::new();
+        // This can lower the proved blocks, so it comes before the check that no part of a candidate spans them.
+        give_up_merged_tails(&mut round.run.record, method, copiers);
         for (at, copier) in copiers.iter().enumerate() {
             let linked = round.run.record.linked(at);
             if !is_candidate_intact(&round.run.record.groups[at], method, copier.parts().new) {
@@ -75,9 +91,14 @@ impl Cleaner {
                     .iter()
                     .any(|(id, done)| done.end > 0 && method.of_partition(id).feed.is_some())
             {
-                correct(round.run, linked.clone(), "an upgrade of the operator", changes::void_all)?;
+                correct(round.run, linked, "an upgrade of the operator", changes::void_all)?;
             }
-            Self::follow_merges(round, at, &mut tails[at]);
+        }
+        for linked in round.run.record.all_linked() {
+            Self::follow_merges(round, linked.clone(), &mut tails[linked]);
+        }
+        let mut replays = Vec::new();
+        for (at, copier) in copiers.iter().enumerate() {
             let replay = self.follow_source(round, at).await?;
             if replay.is_some() && is_too_large_for_the_pause(round, copier) {
                 return Err(waits(
@@ -102,8 +123,8 @@ impl Cleaner {
                 deletion.condition.clone_from(&repeated.condition);
             }
             // A lightweight DELETE is a statement of its own, which follows in the next round.
-            let change = if has_rows(round, at, &deletion).await? {
-                Some(Change::Delete(deletion))
+            let change = if let Some(rows) = next_to_delete(round, at, deletion).await? {
+                Some(Change::Delete(rows))
             } else if masks && has_rows(round, at, &repeated).await? {
                 Some(Change::Mask(repeated))
             } else {
@@ -168,24 +189,23 @@ impl Cleaner {
     }
 
     /// Takes back the rows that a merge has moved out of a sliced part, or combined with rows that are not copied.
-    fn follow_merges(round: &mut Round<'_, '_, impl RebuildPort>, at: usize, tails: &mut Tails) {
-        let (method, linked, own) = (round.method, round.run.record.linked(at), round.copiers[at].parts());
-        let (request, is_paused) = (round.run.request, round.run.record.stage == Stage::Paused);
-        let groups = &mut round.run.record.groups;
-        let parts = Vec::from_iter(round.copiers[linked.clone()].iter().map(Copier::parts));
-        round.pace.lost_slices +=
-            u32::from(changes::undo_lost_slices(&mut groups[linked.clone()], method, &parts));
+    fn follow_merges(round: &mut Round<'_, '_, impl RebuildPort>, linked: Range<usize>, tails: &mut [Tails]) {
+        let (method, is_paused) = (round.method, round.run.record.stage == Stage::Paused);
+        let left_bytes = round.run.request.threshold(tails::BYTES);
+        let groups = &mut round.run.record.groups[linked.clone()];
+        let parts = Vec::from_iter(round.copiers[linked].iter().map(Copier::parts));
+        round.pace.lost_slices += u32::from(changes::undo_lost_slices(groups, method, &parts));
 
-        let mixed = changes::mixed(&groups[at], method, own.old);
-        let is_too_large_to_leave = |id: &String| {
-            let left =
-                tails.start(own.old, id, method.of_partition(id).unit, request.threshold(tails::BYTES));
-            left.is_none_or(|start| start >= groups[at].watermark(id).end)
-        };
-        let has_overrun = mixed.iter().any(is_too_large_to_leave);
-        let in_the_bulk = bulk::undo_mixed_tails(&mut groups[at], method, own, mixed);
-        tails.overruns += u32::from(has_overrun || !in_the_bulk.is_empty());
-        changes::void(&mut groups[linked], method, &in_the_bulk);
+        for ((group, own), tails) in groups.iter().zip(&parts).zip(tails) {
+            let has_overrun = changes::mixed(group, method, own.old).iter().any(|id| {
+                let left = tails.start(own.old, id, method.of_partition(id).unit, left_bytes);
+                left.is_none_or(|start| start >= group.watermark(id).end)
+                    || !bulk::is_bulk_apart(group, method, own.old, id)
+            });
+            tails.overruns += u32::from(has_overrun);
+        }
+        let in_the_bulk = bulk::undo_mixed_tails(groups, method, &parts);
+        changes::void(groups, method, &in_the_bulk);
         if let Some(id) = in_the_bulk.first().filter(|_| !is_paused) {
             round.run.view.setback =
                 Some(format!("an insert into partition {id} whose rows combine with copied ones"));
@@ -263,9 +283,32 @@ fn is_too_large_for_the_pause<P>(round: &Round<'_, '_, P>, copier: &Copier<'_>) 
 fn uncounted_rows(group: &Group, new: &Parts) -> Deletion {
     let (partitions, tails) =
         group.proved.as_ref().map(|it| (it.void.clone(), it.void_tails.clone())).unwrap_or_default();
-    let bulk = group.bulk.as_ref().filter(|_| !tails.is_empty());
-    let tail_blocks = bulk.map(|it| new.blocks_from(&it.candidate_ends)).unwrap_or_default();
+    let mut tail_blocks = Ranges::new();
+    if let Some(bulk) = group.bulk.as_ref().filter(|_| !tails.is_empty()) {
+        tail_blocks = new.blocks_from(&bulk.candidate_ends);
+        tail_blocks.retain(|id, _| bulk.candidate_ends.contains_key(id));
+    }
     Deletion { blocks: group.unproved(new), partitions, tails, tail_blocks, condition: None }
+}
+
+/// As many of these rows as one statement can name. There are none only if the candidate has none of them at all.
+async fn next_to_delete(
+    round: &mut Round<'_, '_, impl RebuildPort>,
+    at: usize,
+    mut rows: Deletion,
+) -> Step<Option<Deletion>> {
+    let take =
+        |all: &mut Ranges| Ranges::from_iter(std::iter::from_fn(|| all.pop_first()).take(PARTITIONS_MAX));
+    loop {
+        let (blocks, tail_blocks) = (take(&mut rows.blocks), take(&mut rows.tail_blocks));
+        let first = Deletion { blocks, tail_blocks, ..rows.clone() };
+        if has_rows(round, at, &first).await? {
+            return Ok(Some(first));
+        }
+        if rows.blocks.is_empty() && rows.tail_blocks.is_empty() {
+            return Ok(None);
+        }
+    }
 }
 
 async fn has_rows(round: &mut Round<'_, '_, impl RebuildPort>, at: usize, rows: &Deletion) -> Step<bool> {

@@ -8,7 +8,7 @@ use crate::driver::rebuild::run::Run;
 use crate::driver::rebuild::settings;
 use crate::driver::rebuild::stop::{Step, waits};
 use crate::observation::rebuild::{Table, TableSnapshot};
-use crate::rebuild::bulk::undo_all_tails;
+use crate::rebuild::bulk::{give_up_tails, undo_all_tails};
 use crate::record::rebuild::{Group, Stage};
 use crate::sql::marks::Mark;
 use crate::types::rule::Rule;
@@ -52,10 +52,10 @@ impl Merges {
         if rests && run.record.groups.iter().any(|it| it.bulk.is_some()) {
             // Merged tails could not be deleted any more. Those that pile up before the copy has caught up would do so again.
             if std::mem::take(&mut self.has_all_tails) {
-                run.record.groups.iter_mut().for_each(undo_all_tails);
+                undo_all_tails(&mut run.record.groups);
                 return Ok(true);
             }
-            run.record.groups.iter_mut().for_each(|group| group.bulk = None);
+            give_up_tails(&mut run.record.groups);
         }
         let candidates = pairs.iter().map(Pair::candidate).collect();
         let was_altered = settings::set(run, Mark::Hold, !rests, candidates).await?;

@@ -25,7 +25,7 @@ use crate::rebuild::tails::Tails;
 use crate::rebuild::{bulk, tails};
 use crate::record::rebuild::{Group, Stage};
 use cleanup::Cleaner;
-pub(super) use cleanup::is_comparable;
+pub(super) use cleanup::{give_up_merged_tails, is_comparable};
 use history::Comparison;
 use keys::Scanner;
 pub(super) use keys::follow_accepted_risks;
@@ -79,6 +79,7 @@ impl CopyState {
         show_progress(run, &self.pace, &copiers);
         wait_for_unanswered(&mut run.record, &first)?;
         let is_outdated = self.numbering.prepare(run, method, &first).await?;
+        give_up_merged_tails(&mut run.record, method, &copiers);
         if self.merges.hold(run, &first).await? || is_outdated {
             return Ok(RoundEnd::Behind);
         }
@@ -87,12 +88,23 @@ impl CopyState {
         let snapshot = without_mutations(run, first).await?;
         let copiers = &Copier::all(&run.record, &snapshot)?;
         let round = &mut Round { taken_ms: run.now_ms(), run, pace: &mut self.pace, method, copiers };
-        if self.cleaner.delete_unproved(round, &mut self.tails).await? || self.merges.is_rest_due() {
+        let begun = begun_groups(&round.run.record.groups);
+        let has_deleted = self.cleaner.delete_unproved(round, &mut self.tails).await;
+        if begun_groups(&round.run.record.groups) < begun {
+            // Y-13: without watermarks, nothing shows that a source loses rows before they are copied again.
+            self.history = Comparison::default();
+        }
+        if has_deleted? || self.merges.is_rest_due() {
             return Ok(RoundEnd::Behind);
         }
         let committed = goals.clone();
         let mut tail_bytes = leave_the_tails(round, &self.tails, &mut goals);
-        let (mut end, has_tails) = (RoundEnd::CaughtUp, bulk::has_tails(method));
+        let busy = order::busy_partitions(round, &goals);
+        let is_paused = round.run.record.stage == Stage::Paused;
+        if bulk::has_tails(method) && is_paused {
+            bulk::begin_tails(&mut round.run.record.groups);
+        }
+        let (mut end, is_bulk_first) = (RoundEnd::CaughtUp, bulk::has_tails(method) && !is_paused);
         for method in method.each() {
             let mut sliced = round.run.record.groups.iter().filter_map(|group| group.sliced.as_ref());
             if sliced.any(|it| !method.copies(&it.partition)) {
@@ -101,23 +113,30 @@ impl CopyState {
             }
             round.method = method;
             let [mut goals, committed] = [&goals, &committed].map(|all| of_method(method, all));
-            let waiting = Waiting::read(round).await?;
+            let mut scanned = self.scanner.scan(round, &goals, &committed).await?;
+            if is_bulk_first && !put_the_bulk_first(round, &mut scanned, &mut goals) {
+                return Ok(RoundEnd::Behind);
+            }
+            let waiting = Waiting::read(round, &busy, &mut scanned, next_chunks).await?;
             if waiting.void_overtaken(round)? {
                 return Ok(RoundEnd::Behind);
             }
             tail_bytes += waiting.hold_back(round, &mut goals);
-            let mut scanned = self.scanner.scan(round, &goals, &committed).await?;
-            if has_tails && !put_the_bulk_first(round, &mut scanned) {
-                return Ok(RoundEnd::Behind);
-            }
             transfer::copy_and_prove(round, next_chunks(round, &scanned)).await?;
             show_progress(round.run, round.pace, copiers);
             if next_chunks(round, &goals).iter().any(Option::is_some) {
                 return Ok(RoundEnd::Behind);
             }
         }
+        if end == RoundEnd::Behind {
+            return Ok(end);
+        }
+        if is_bulk_first && round.run.record.groups.iter().any(|it| it.bulk.is_none()) {
+            bulk::begin_tails(&mut round.run.record.groups);
+            return Ok(RoundEnd::Behind);
+        }
         self.merges.has_all_tails = true;
-        if round.run.record.stage != Stage::Paused {
+        if !is_paused {
             self.tail_bytes = tail_bytes;
         }
         Ok(end)
@@ -130,6 +149,10 @@ impl CopyState {
         self.cleaner.cannot_mask = None;
         self.tails.iter_mut().for_each(|tails| tails.overruns = 0);
     }
+}
+
+fn begun_groups(groups: &[Group]) -> usize {
+    groups.iter().filter(|it| !it.copied.is_empty()).count()
 }
 
 fn of_method(method: &Method, all: &[Ends]) -> Vec<Ends> {
@@ -167,27 +190,29 @@ fn leave_the_tails(round: &Round<'_, '_, impl RebuildPort>, tails: &[Tails], goa
     bytes.into_iter().max().unwrap_or(0)
 }
 
-/// Y-3: lowers the goals of the groups that have bulk left to copy. It is false if tails have to be deleted first.
-fn put_the_bulk_first(round: &mut Round<'_, '_, impl RebuildPort>, goals: &mut [Ends]) -> bool {
-    if round.copiers.iter().map(|it| it.source.ends.len()).sum::<usize>() > bulk::PARTITIONS_MAX {
-        return true;
-    }
-    let is_paused = round.run.record.stage == Stage::Paused;
-    let (tail_bytes, mut is_ready) = (round.run.request.threshold(bulk::TAIL_BYTES_MAX), true);
-    for ((group, copier), goal) in round.run.record.groups.iter_mut().zip(round.copiers).zip(goals) {
-        let bulk_goal =
-            if is_paused { Ends::new() } else { bulk::without_tails(&copier.source, goal, tail_bytes) };
-        if group.bulk.is_some() {
-            if bulk::is_outweighed(group, &copier.source, &bulk_goal) {
-                bulk::undo_all_tails(group);
-                is_ready = false;
-            }
-        } else if group.sliced.is_some()
-            || Chunk::all(group, &bulk_goal).parts(&copier.source).next().is_some()
-        {
-            *goal = bulk_goal;
-        } else {
-            bulk::begin_tails(group);
+/// Y-3: lowers both goals of the groups that have not begun their tails to the scanned bulk, because the next scan waits for the
+/// tails. It is false if tails have to be deleted first.
+fn put_the_bulk_first(
+    round: &mut Round<'_, '_, impl RebuildPort>,
+    scanned: &mut [Ends],
+    goals: &mut [Ends],
+) -> bool {
+    let (method, tail_bytes) = (round.method, round.run.request.threshold(bulk::TAIL_BYTES_MAX));
+    // The bulk of a second pass may have to wait for the tails of the first, so those never make way for it.
+    let may_outweigh = method.pass.earlier().is_none();
+    let mut is_ready = true;
+    for linked in round.run.record.all_linked() {
+        let parts = Vec::from_iter(round.copiers[linked.clone()].iter().map(Copier::parts));
+        let each = parts.iter().zip(&scanned[linked.clone()]);
+        let bulk_goals =
+            Vec::from_iter(each.map(|(its, goal)| bulk::without_tails(method, its.old, goal, tail_bytes)));
+        let groups = &mut round.run.record.groups[linked.clone()];
+        if groups.iter().any(|it| it.bulk.is_none()) {
+            scanned[linked.clone()].clone_from_slice(&bulk_goals);
+            goals[linked].clone_from_slice(&bulk_goals);
+        } else if may_outweigh && bulk::is_outweighed(groups, &parts, &bulk_goals) {
+            bulk::undo_all_tails(groups);
+            is_ready = false;
         }
     }
     is_ready

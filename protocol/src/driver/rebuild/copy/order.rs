@@ -8,7 +8,7 @@ use crate::driver::rebuild::port::{Question, RebuildPort};
 use crate::driver::rebuild::stop::Step;
 use crate::observation::parts::Ends;
 use crate::rebuild::changes::{Partitions, void};
-use crate::rebuild::chunk::{Size, uncopied};
+use crate::rebuild::chunk::{Chunk, Size, uncopied};
 use crate::rebuild::method::Pass;
 use crate::rebuild::sources::{MOVING, moving};
 use futures_util::future::join_all;
@@ -17,11 +17,35 @@ use futures_util::future::join_all;
 pub(super) struct Waiting(Vec<Ends>);
 
 impl Waiting {
-    pub(super) async fn read(round: &mut Round<'_, '_, impl RebuildPort>) -> Step<Self> {
-        let (groups, partitions) = (&round.run.record.groups, open_partitions(round));
-        if partitions.is_empty() {
-            return Ok(Self(vec![Ends::new(); groups.len()]));
+    /// Reads the busy partitions and those of the next chunks, and holds the goals back. Any other partition may have an uncopied
+    /// tail too, but to read them all in each round would cost the whole table for each chunk.
+    pub(super) async fn read<'a, 'r, P: RebuildPort>(
+        round: &mut Round<'a, 'r, P>,
+        busy: &Partitions,
+        goals: &mut [Ends],
+        next_chunks: impl Fn(&Round<'a, 'r, P>, &[Ends]) -> Vec<Option<Chunk>>,
+    ) -> Step<Self> {
+        let (mut waiting, mut unread) = (Self(vec![Ends::new(); goals.len()]), open_partitions(round));
+        loop {
+            waiting.hold_back(round, goals);
+            let mut due = busy.clone();
+            for chunk in next_chunks(round, goals).into_iter().flatten() {
+                due.extend(chunk.ranges.keys().map(|key| key.trim_start_matches(MOVING).to_owned()));
+            }
+            due.retain(|id| unread.remove(id));
+            if due.is_empty() {
+                return Ok(waiting);
+            }
+            waiting.add(round, &due).await?;
         }
+    }
+
+    async fn add(
+        &mut self,
+        round: &mut Round<'_, '_, impl RebuildPort>,
+        partitions: &Partitions,
+    ) -> Step<()> {
+        let groups = &round.run.record.groups;
         let moved = round.by_shard(|at| {
             partitions.iter().map(|id| (id.clone(), groups[at].watermark(&moving(id)).end)).collect()
         });
@@ -32,14 +56,13 @@ impl Waiting {
         let answers =
             join_all(readers.iter().map(|it| it.read(Question::Waiting { moved: moved.clone() }, effort)))
                 .await;
-        let mut all = Vec::new();
-        for (copier, answer) in round.copiers.iter().zip(answers) {
+        for ((copier, answer), blocks) in round.copiers.iter().zip(answers).zip(&mut self.0) {
             let found = answer
                 .map_err(|it| round.pace.failed(Work::Scan, "the scan of the keys", copier.server, it))?;
-            all.push(found.into_iter().map(|it| (it.partition, it.hash)).collect());
+            blocks.extend(found.into_iter().map(|it| (it.partition, it.hash)));
         }
         round.pace.succeeded(Work::Scan);
-        Ok(Self(all))
+        Ok(())
     }
 
     /// Voids the partitions in which such a row is copied already. It is true if there were any.
@@ -73,6 +96,16 @@ impl Waiting {
         }
         bytes.into_iter().max().unwrap_or(0)
     }
+}
+
+/// The partitions in which the first pass has rows beyond its goals. A void that only the pause finds would end that pause.
+pub(super) fn busy_partitions<P>(round: &Round<'_, '_, P>, goals: &[Ends]) -> Partitions {
+    let mut busy = Partitions::new();
+    for (copier, goal) in round.copiers.iter().zip(goals) {
+        let beyond = copier.source.list.iter().filter(|it| goal.get(&it.partition) <= Some(&it.max_block));
+        busy.extend(beyond.filter_map(|it| it.partition.strip_prefix(MOVING)).map(str::to_owned));
+    }
+    busy
 }
 
 /// The partitions that the first pass has not finished, and that the second one has begun or is about to.

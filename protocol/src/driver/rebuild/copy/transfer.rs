@@ -323,7 +323,7 @@ impl<'a> Batch<'a> {
         }
         let is_slicing = groups.iter().any(|group| group.sliced.is_some());
         for at in self.groups.clone() {
-            groups[at].accept_candidate(&after[at].tables.new.parts);
+            groups[at].accept_chunk(&after[at].tables.new.parts);
             groups[at].checkpoint.take_if(|_| !is_slicing);
         }
     }

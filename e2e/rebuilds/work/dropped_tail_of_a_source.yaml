@@ -1,0 +1,33 @@
+# The source loses a tail just as all tails go back. The target's history is judged again all the same.
+# proves: Y-3, Y-13
+steps:
+  - sql: |
+      CREATE TABLE target (day Date, page UInt64, hits UInt64)
+        ENGINE = ReplicatedSummingMergeTree('/{db}/target', 'r1') PARTITION BY toYYYYMM(day) ORDER BY (day, page)
+        SETTINGS max_bytes_to_merge_at_max_space_in_pool = 100000;
+      CREATE TABLE target__pub_new (day Date, page UInt64, hits UInt64)
+        ENGINE = ReplicatedSummingMergeTree('/{db}/target__pub_new', 'r1') PARTITION BY toYYYYMM(day) ORDER BY (day, page);
+      CREATE TABLE raw (day Date, page UInt64, hits UInt64)
+        ENGINE = ReplicatedSummingMergeTree('/{db}/raw', 'r1') PARTITION BY toYYYYMM(day) ORDER BY (day, page)
+        SETTINGS max_bytes_to_merge_at_max_space_in_pool = 100000;
+      CREATE MATERIALIZED VIEW from_raw TO target AS SELECT day, page, sum(hits) AS hits FROM raw GROUP BY day, page;
+      INSERT INTO raw SELECT '2026-03-01', cityHash64(number), 1 FROM numbers(30000);
+      INSERT INTO raw SELECT '2026-03-01', 1, 1;
+      INSERT INTO raw SELECT '2026-04-01', cityHash64(number), 1 FROM numbers(20000);
+      INSERT INTO raw SELECT '2026-04-01', 1, 1;
+      INSERT INTO raw SELECT '2026-05-01', 1, 1;
+  - rebuild: {candidate: target__pub_new, backfill: {}, cutover: Manual}
+  - expect: {status: CaughtUp}
+  - expect: {status: CaughtUp}
+  - sql: |
+      INSERT INTO raw SELECT '2026-03-01', number, 10 FROM numbers(7);
+      OPTIMIZE TABLE raw;
+      SYSTEM SYNC REPLICA raw;
+  - rows:
+      of: |
+        SELECT uniqExact(_part) FROM raw WHERE day = '2026-03-01'
+      equal: |
+        SELECT 2
+  - sql: ALTER TABLE raw DROP PARTITION 202605
+  - change: {cutover: Automatic}
+  - expect: {status: Blocked, error: [LostHistory, "202605"]}

@@ -1,0 +1,43 @@
+# April is copied a second time because it is kept from then on. The ledger to which the tails go back must not have it any more.
+# proves: Y-3, Y-13
+steps:
+  - sql: |
+      CREATE TABLE target (day Date, page UInt64, hits UInt64)
+        ENGINE = ReplicatedSummingMergeTree('/{db}/target', 'r1') PARTITION BY toYYYYMM(day) ORDER BY (day, page)
+        SETTINGS max_bytes_to_merge_at_max_space_in_pool = 100000;
+      CREATE TABLE target__pub_new (day Date, page UInt64, hits UInt64)
+        ENGINE = ReplicatedSummingMergeTree('/{db}/target__pub_new', 'r1') PARTITION BY toYYYYMM(day) ORDER BY (day, page);
+      CREATE TABLE raw (day Date, page UInt64, hits UInt64)
+        ENGINE = ReplicatedSummingMergeTree('/{db}/raw', 'r1') PARTITION BY toYYYYMM(day) ORDER BY (day, page)
+        SETTINGS max_bytes_to_merge_at_max_space_in_pool = 100000;
+      CREATE MATERIALIZED VIEW from_raw TO target AS SELECT day, page, sum(hits) AS hits FROM raw GROUP BY day, page;
+      INSERT INTO raw SELECT '2026-03-01', cityHash64(number), 1 FROM numbers(30000);
+      INSERT INTO raw SELECT '2026-03-01', 1, 1;
+      INSERT INTO raw SELECT '2026-04-01', cityHash64(number), 1 FROM numbers(20000);
+      INSERT INTO raw SELECT '2026-04-01', 1, 1;
+  - rebuild: {candidate: target__pub_new, backfill: {}, cutover: Manual}
+  - expect: {status: CaughtUp}
+  - change: {backfill: {keepPartitions: ["202604"]}}
+  - expect: {status: CaughtUp}
+  - sql: |
+      INSERT INTO raw SELECT '2026-03-01', number, 10 FROM numbers(7);
+      OPTIMIZE TABLE raw;
+      SYSTEM SYNC REPLICA raw;
+  - rows:
+      of: |
+        SELECT uniqExact(_part) FROM raw WHERE day = '2026-03-01'
+      equal: |
+        SELECT 2
+  - change: {cutover: Automatic}
+  - expect: {status: Succeeded}
+  - rows:
+      of: |
+        SELECT count(), sum(cityHash64(*)) FROM (SELECT day, page, sum(hits) FROM target GROUP BY day, page)
+      equal: |
+        SELECT count(), sum(cityHash64(*)) FROM (SELECT day, page, sum(hits) FROM raw GROUP BY day, page)
+  - sql: SYSTEM FLUSH LOGS
+  - rows:
+      of: |
+        SELECT greatest(sum(written_rows), 70012) FROM system.query_log WHERE user = '{db}_rebuilder' AND type = 'QueryFinish'
+      equal: |
+        SELECT 70012
