@@ -6,6 +6,8 @@
 FROM scratch
 COPY publication-operator /publication-operator
 USER 65532:65532
+# By default the allocator keeps freed memory for each thread, so the operator would need more on a node with more cores.
+ENV MALLOC_ARENA_MAX=1
 EXPOSE 8080
 ENTRYPOINT ["/publication-operator"]
 CMD ["run", "--listen", "0.0.0.0:8080"]

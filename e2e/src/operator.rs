@@ -127,6 +127,8 @@ async fn spawn(launch: &OperatorLaunch, listen: SocketAddr, log: &Path) -> Resul
         .args(["--listen".to_owned(), listen.to_string()])
         .args(&launch.args)
         .env("KUBECONFIG", &launch.kubeconfig)
+        // The image has this too.
+        .env("MALLOC_ARENA_MAX", "1")
         .env("NO_COLOR", "1")
         .env("RUST_LOG", std::env::var("E2E_RUST_LOG").unwrap_or_else(|_| FILTER.to_owned()));
     for (name, value) in &launch.env {

@@ -34,7 +34,7 @@ pub mod rebuild {
     };
     pub use crate::driver::rebuild::{Memory, Readiness, Report, Request, View, Wish, pass, plan, turn_key};
     pub use crate::observation::mutation::Mutation;
-    pub use crate::observation::parts::{Ends, Part, Parts};
+    pub use crate::observation::parts::{Ends, Part, PartFacts, Parts};
     pub use crate::observation::rebuild::{Both, Server, SnapshotRequest, Table, TableSnapshot};
     pub use crate::rebuild::Risk;
     pub use crate::rebuild::aggregates::NarrowSum;

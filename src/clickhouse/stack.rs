@@ -4,7 +4,7 @@
 //! subquery. So reads that need no order are the branches of one UNION ALL, and their rows are sorted out here.
 
 use super::rows::rows;
-use super::sql::{self, Inner};
+use super::sql::{self, Inner, Sql};
 use super::transport::Endpoint;
 use super::transport::connection::Connection;
 use publication_protocol::identity::ServerUuid;
@@ -22,6 +22,43 @@ rows! {
     }
 }
 
+/// Parses the rows of one read as they arrive, because their text from all servers at once would take too much memory.
+pub(super) trait LargeRead: Default {
+    /// Its position among the reads.
+    const AT: Option<u8>;
+
+    fn take_in(&mut self, json: &str);
+}
+
+impl LargeRead for () {
+    const AT: Option<u8> = None;
+
+    fn take_in(&mut self, _: &str) {}
+}
+
+/// The rows that have arrived, by their read.
+#[derive(Default)]
+struct Sorted<L> {
+    version: String,
+    reads: Vec<Vec<String>>,
+    large: L,
+}
+
+impl<L: LargeRead> Extend<StackedRow> for Sorted<L> {
+    fn extend<I: IntoIterator<Item = StackedRow>>(&mut self, rows: I) {
+        for row in rows {
+            self.version = row.version;
+            let (at, lines) = (usize::from(row.of_read), row.as_json.split('\n'));
+            if L::AT == Some(row.of_read) {
+                lines.for_each(|line| self.large.take_in(line));
+            } else {
+                self.reads.resize(self.reads.len().max(at + 1), Vec::new());
+                self.reads[at].extend(lines.map(str::to_owned));
+            }
+        }
+    }
+}
+
 /// What one server answered to each read.
 pub(super) struct Stack {
     pub(super) server: ServerUuid,
@@ -36,21 +73,26 @@ impl Stack {
         endpoint: &Endpoint,
         reads: &[Inner],
     ) -> Result<Self, ReadFailure> {
-        let (server, rows) = match connection.read::<StackedRow>(endpoint, &sql::stacked(reads)).await {
+        Ok(Self::read_with::<()>(connection, endpoint, reads).await?.0)
+    }
+
+    /// The same, but `L` gets the rows of its read, which has none in the stack.
+    pub(super) async fn read_with<L: LargeRead>(
+        connection: &Connection,
+        endpoint: &Endpoint,
+        reads: &[Inner],
+    ) -> Result<(Self, L), ReadFailure> {
+        let read =
+            |sql: Sql| async move { connection.read_into::<StackedRow, Sorted<L>>(endpoint, &sql).await };
+        let (server, mut sorted) = match read(sql::stacked(reads)).await {
             // An answer without rows does not say whose it is (B-2), and a profile may allow only few rows.
             Err(ReadFailure::Malformed | ReadFailure::NoAnswer(Silence::Server(TOO_MANY_ROWS_OR_BYTES))) => {
-                connection.read(endpoint, &sql::stacked_in_one_row_each(reads)).await?
+                read(sql::stacked_in_one_row_each(reads)).await?
             }
             found => found?,
         };
-        let mut stack = Self { server, version: String::new(), reads: vec![Vec::new(); reads.len()].into() };
-        for row in rows {
-            stack.version = row.version;
-            if let Some(rows) = stack.reads.get_mut(usize::from(row.of_read)) {
-                rows.extend(row.as_json.split('\n').map(str::to_owned));
-            }
-        }
-        Ok(stack)
+        sorted.reads.resize(reads.len(), Vec::new());
+        Ok((Self { server, version: sorted.version, reads: sorted.reads.into() }, sorted.large))
     }
 
     /// The reads of both, this one's first.

@@ -9,6 +9,7 @@ use publication_e2e::Result;
 pub const ONE_SERVER: usize = 1;
 pub const TWO_BY_ONE: usize = 11;
 pub const TWO_BY_TWO: usize = 22;
+pub const SIX_BY_THREE: usize = 333_333;
 pub const UNEVEN: usize = 21;
 
 pub fn replicas_by_shard(shape: usize) -> Vec<usize> {

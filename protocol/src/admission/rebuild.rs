@@ -119,8 +119,10 @@ pub(crate) fn marked(names: &Names, facts: &PreflightAnswer) -> Option<Finding> 
 pub(crate) fn still_sealed(extension: &Extension, read: &AuthorityRead) -> Result<Rebuild, Finding> {
     read_failures(&read.failures).map_or(Ok(()), Err)?;
     let is_sealed = |it: &Rebuild| it.is_sealed() && Some(&it.rebuilt()) == extension.rebuild.as_deref();
-    let each = read.rows.iter().map(|(_, row)| Rebuild::decode(&row.as_ref()?.row).ok().filter(is_sealed));
-    each.collect::<Option<Vec<_>>>().and_then(|mut all| all.pop()).ok_or_else(unpaused)
+    let mut each =
+        read.rows.iter().map(|(_, row)| Rebuild::decode(&row.as_ref()?.row).ok().filter(is_sealed));
+    // A record can take megabytes, so only the last one is kept.
+    each.try_fold(None, |_, sealed| sealed.map(Some)).flatten().ok_or_else(unpaused)
 }
 
 /// Y-8: both tables are paused on every server, and are what the proof has compared.

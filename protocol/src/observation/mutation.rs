@@ -79,6 +79,7 @@ pub(crate) fn is_only_masked(part: &Part, since_version: u64, finished: &[Mutati
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::observation::parts::PartFacts;
 
     const MASK: &str = "UPDATE _row_exists = 0 WHERE id = 1";
     const UPDATE: &str = "UPDATE amount = 0 WHERE id = 1";
@@ -102,7 +103,8 @@ mod tests {
     // proves: Y-15
     #[test]
     fn a_part_is_only_masked_if_no_mutation_since_is_missing_or_of_another_kind() {
-        let part = Part { name: "all_1_5_1_30".into(), partition: "all".into(), ..Part::default() };
+        let part =
+            PartFacts { name: "all_1_5_1_30".into(), partition: "all".into(), ..PartFacts::default() }.into();
         for (listed, wanted) in [
             (&[(0, 20, MASK), (1, 30, MASK)][..], true),
             (&[(7, 10, UPDATE), (8, 30, MASK), (9, 40, UPDATE)], true),

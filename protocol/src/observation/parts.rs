@@ -4,7 +4,8 @@
 use crate::types::canonical::{Canonical, Digest};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::ops::Range;
+use std::ops::{Deref, Range};
+use std::sync::Arc;
 
 /// A block number for each partition.
 pub type Ends = BTreeMap<String, u64>;
@@ -29,9 +30,38 @@ pub struct Parts {
     pub patches: BTreeMap<String, u64>,
 }
 
-/// It is read from a list of its fields, in this order.
+/// A part on one server. A rebuild holds several snapshots of all replicas at once, so they share what is equal.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Deserialize)]
+#[serde(from = "(u64, PartFacts)")]
 pub struct Part {
+    /// When an insert, a merge, a mutation or a fetch wrote it on this server.
+    pub written_seconds: u64,
+    pub facts: Arc<PartFacts>,
+}
+
+impl Deref for Part {
+    type Target = PartFacts;
+
+    fn deref(&self) -> &PartFacts {
+        &self.facts
+    }
+}
+
+impl From<(u64, PartFacts)> for Part {
+    fn from((written_seconds, facts): (u64, PartFacts)) -> Self {
+        Self { written_seconds, facts: Arc::new(facts) }
+    }
+}
+
+impl From<PartFacts> for Part {
+    fn from(facts: PartFacts) -> Self {
+        (0, facts).into()
+    }
+}
+
+/// What the replicas of a part have in common. It is read from a list of its fields, in this order.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Deserialize)]
+pub struct PartFacts {
     pub name: String,
     pub partition: String,
     pub min_block: u64,
@@ -46,8 +76,6 @@ pub struct Part {
     /// A lightweight DELETE hides some of its rows.
     pub is_masked: bool,
     pub is_merged: bool,
-    /// When an insert, a merge or a mutation wrote it.
-    pub written_seconds: u64,
     /// When the TTL of its first row ends, or 0. The server has computed that when it wrote the part, with the TTL of that time.
     pub first_expiry_seconds: u64,
 }
@@ -62,6 +90,19 @@ pub(crate) struct RowsId {
 }
 
 impl Part {
+    /// The same part, with this text before the id of its partition.
+    pub(crate) fn prefixed(&self, prefix: &str) -> Self {
+        let mut part = self.clone();
+        if !prefix.is_empty() {
+            Arc::make_mut(&mut part.facts).partition.insert_str(0, prefix);
+        }
+        part
+    }
+
+    fn place(&self) -> (&str, u64) {
+        (&self.partition, self.min_block)
+    }
+
     pub(crate) fn rows_id(&self) -> RowsId {
         RowsId { min_block: self.min_block, max_block: self.max_block, rows: self.rows }
     }
@@ -90,11 +131,28 @@ pub(crate) struct Partition {
 }
 
 impl Parts {
-    /// Takes in a row of `system.parts`.
-    pub fn add(&mut self, part: Part, data_version: u64) {
-        let raise = |all: &mut Ends, id: &str, block: u64| {
-            let highest = all.entry(id.to_owned()).or_default();
-            *highest = block.max(*highest);
+    /// Takes in rows of `system.parts`, in any order, each with its `data_version`.
+    pub fn add_all(&mut self, mut rows: Vec<(Part, u64)>) {
+        rows.sort_by(|(one, _), (other, _)| one.place().cmp(&other.place()));
+        self.list.reserve_exact(rows.len());
+        for (part, data_version) in rows {
+            self.add(part, data_version);
+        }
+        // A map that has grown key by key is half empty, and one that is built at once is full.
+        for blocks in [&mut self.ends, &mut self.mutations] {
+            *blocks = Ends::from_iter(std::mem::take(blocks));
+        }
+    }
+
+    /// Takes in one such row. It moves all later parts of the list.
+    pub fn add(&mut self, part: impl Into<Part>, data_version: u64) {
+        let part: Part = part.into();
+        let raise = |all: &mut Ends, id: &str, block: u64| match all.last_entry() {
+            Some(mut last) if last.key() == id => *last.get_mut() = block.max(*last.get()),
+            _ => {
+                let highest = all.entry(id.to_owned()).or_default();
+                *highest = block.max(*highest);
+            }
         };
         // A lightweight update is a part in the partition `patch-<hash>-<id>`.
         if let Some((_, id)) = part.partition.strip_prefix("patch-").and_then(|rest| rest.split_once('-')) {
@@ -110,9 +168,9 @@ impl Parts {
         raise(&mut self.ends, &part.partition, part.max_block + 1);
         // An empty part goes away at any time.
         if part.rows > 0 {
-            let at = self
-                .list
-                .partition_point(|it| (&it.partition, it.min_block) < (&part.partition, part.min_block));
+            let is_earlier = |it: &Part| it.place() <= part.place();
+            let is_last = self.list.last().is_none_or(is_earlier);
+            let at = if is_last { self.list.len() } else { self.list.partition_point(is_earlier) };
             self.list.insert(at, part);
         }
     }

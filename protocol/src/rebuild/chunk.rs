@@ -231,6 +231,7 @@ pub(crate) fn scaled(value: u64, times: u64, by: u64) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::observation::parts::PartFacts;
 
     // proves: Y-2
     #[test]
@@ -238,17 +239,17 @@ mod tests {
         let size = Size { rows: 100, bytes: u64::MAX };
         for rows in [100, 1_000] {
             let mut source = Parts::default();
-            source.add(Part { partition: "b".into(), rows, bytes: rows, ..Part::default() }, 0);
+            source.add(PartFacts { partition: "b".into(), rows, bytes: rows, ..PartFacts::default() }, 0);
             let mut group = Group::default();
             for block in 0..20 {
                 source.add(
-                    Part {
+                    PartFacts {
                         partition: "a".into(),
                         min_block: block,
                         max_block: block,
                         rows: 1,
                         bytes: 1,
-                        ..Part::default()
+                        ..PartFacts::default()
                     },
                     block,
                 );

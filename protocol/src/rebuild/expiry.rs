@@ -1,6 +1,6 @@
 //! Y-8, Y-15: what the deadlines that parts store say about the rows that a TTL deletes.
 
-use crate::observation::parts::{Part, Parts, RowsId};
+use crate::observation::parts::{Part, PartFacts, Parts, RowsId};
 use crate::record::rebuild::ExpiringPart;
 
 /// A seal names the parts that expire within this time.
@@ -38,7 +38,13 @@ pub(crate) fn with_expired_parts(table: &Parts, sealed: &[ExpiringPart], now_sec
         let RowsId { min_block, max_block, rows } = *part;
         if *expires_seconds <= now_seconds && table.within(partition, &(min_block..max_block + 1)).is_empty()
         {
-            let part = Part { partition: partition.clone(), min_block, max_block, rows, ..Part::default() };
+            let part = PartFacts {
+                partition: partition.clone(),
+                min_block,
+                max_block,
+                rows,
+                ..PartFacts::default()
+            };
             all.add(part, mutation.unwrap_or(min_block));
         }
     }
@@ -55,13 +61,13 @@ mod tests {
         for &(id, block, expires_seconds) in parts {
             let partition = id.to_owned();
             table.add(
-                Part {
+                PartFacts {
                     partition,
                     min_block: block,
                     max_block: block,
                     rows: 5,
                     expires_seconds,
-                    ..Part::default()
+                    ..PartFacts::default()
                 },
                 9,
             );

@@ -54,8 +54,7 @@ impl<'a> Source<'a> {
         let mut all = Parts::default();
         for source @ Self { table, prefix, only } in sources {
             let is_copied = |id: &String| only.is_none_or(|kept| kept.contains(id));
-            let keyed =
-                |part: &Part| Part { partition: format!("{prefix}{}", part.partition), ..part.clone() };
+            let keyed = |part: &Part| part.prefixed(prefix);
             all.list.extend(table.parts.list.iter().filter(|it| is_copied(&it.partition)).map(keyed));
             all.ends.extend(source.keyed(&table.parts.ends).into_iter().filter(|(id, _)| is_copied(id)));
             all.mutations.extend(source.keyed(&table.parts.mutations));

@@ -46,7 +46,7 @@ impl Tails {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::observation::parts::Part;
+    use crate::observation::parts::PartFacts;
 
     #[test]
     fn a_partition_is_left_for_the_pause_until_it_has_been_quiet_for_a_minute() {
@@ -55,9 +55,9 @@ mod tests {
             [(0, 1, false), (10, 2, true), (60_009, 2, true), (60_010, 2, false)]
         {
             let mut table = Parts::default();
-            let part = Part { partition: "all".into(), rows: 1, ..Part::default() };
-            table.add(Part { bytes: BYTES, ..part.clone() }, 0);
-            table.add(Part { min_block: 1, max_block, bytes: 7, ..part }, 1);
+            let part = PartFacts { partition: "all".into(), rows: 1, ..PartFacts::default() };
+            table.add(PartFacts { bytes: BYTES, ..part.clone() }, 0);
+            table.add(PartFacts { min_block: 1, max_block, bytes: 7, ..part }, 1);
             tails.watch(&table, now_ms);
             let starts = [Unit::Block, Unit::Part, Unit::Partition]
                 .map(|unit| tails.start(&table, "all", unit, BYTES));

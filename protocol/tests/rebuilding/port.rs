@@ -23,8 +23,8 @@ use publication_protocol::record::VersionedRow;
 use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::rebuild::{
     Background, Both, Change, Clue, Column, Comparison, Description, Effort, Logged, Method, Mutation,
-    Occupant, Order, Part, Parts, Past, Question, Reading, RebuildPort, Refresh, Scan, Scheduler, Seen,
-    Server, SnapshotRequest, Statement, Structure, Table, TableSnapshot, Tally, Traffic, View, Writer,
+    Occupant, Order, Part, PartFacts, Parts, Past, Question, Reading, RebuildPort, Refresh, Scan, Scheduler,
+    Seen, Server, SnapshotRequest, Statement, Structure, Table, TableSnapshot, Tally, Traffic, View, Writer,
     Writes,
 };
 use publication_protocol::unstable::server_error::{ALL_CONNECTION_TRIES_FAILED, QueryError};
@@ -161,7 +161,7 @@ fn shown((name, number): (&str, u64), shard: usize, ttl: &str, replica: &Replica
     for part in replica.parts.iter().filter(|_| with_parts) {
         let (min_block, max_block) = part.blocks;
         let rows = part.rows.len() as u64;
-        let listed = Part {
+        let listed = PartFacts {
             name: part.name(),
             partition: part.partition.to_string(),
             min_block,
@@ -169,7 +169,7 @@ fn shown((name, number): (&str, u64), shard: usize, ttl: &str, replica: &Replica
             rows,
             bytes: rows * 8,
             checksum: hash(&part.rows),
-            ..Part::default()
+            ..PartFacts::default()
         };
         shown.parts.add(listed, part.mutation.max(min_block));
     }

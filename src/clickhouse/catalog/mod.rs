@@ -10,6 +10,7 @@ mod distribution;
 pub(crate) mod leftovers;
 mod members;
 mod partitions;
+mod parts;
 mod prefixes;
 mod preflight;
 pub mod probe;

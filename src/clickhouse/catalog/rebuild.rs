@@ -1,12 +1,13 @@
 //! Y: reads the tables of a rebuild on each server. Rows only: the protocol judges.
 
+use super::parts::{PartRows, forget_unused};
 use crate::clickhouse::sql::rebuild as sql;
 use crate::clickhouse::stack::Stack;
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
 use publication_protocol::ports::{ReadFailure, Silence};
 use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::rebuild::{Part, Server, SnapshotRequest, Table, TableSnapshot};
+use publication_protocol::unstable::rebuild::{Server, SnapshotRequest, Table, TableSnapshot};
 use std::time::Duration;
 
 const HURRIED: Duration = Duration::from_secs(3);
@@ -18,6 +19,9 @@ pub(in crate::clickhouse) async fn snapshot(connection: &Connection, ask: &Snaps
         found.unwrap_or(Err(ReadFailure::NoAnswer(Silence::TimedOut)))
     };
     let (servers, failures) = connection.at_each(bounded).await;
+    if !ask.parts_of.is_empty() {
+        forget_unused();
+    }
     TableSnapshot { servers, failures }
 }
 
@@ -26,13 +30,22 @@ async fn one(
     endpoint: &Endpoint,
     ask: &SnapshotRequest,
 ) -> Result<Server, ReadFailure> {
-    let mut stack = Stack::read(connection, endpoint, &sql::snapshot(ask)).await?;
+    let reads = sql::snapshot(ask);
+    let (mut stack, parts) = if ask.parts_of.is_empty() {
+        (Stack::read(connection, endpoint, &reads).await?, PartRows::default())
+    } else {
+        Stack::read_with(connection, endpoint, &reads).await?
+    };
+    if parts.is_malformed {
+        return Err(ReadFailure::Malformed);
+    }
     let (now_ms,) = stack.rows()?.pop().ok_or(ReadFailure::Malformed)?;
     let running = stack.rows::<(String, u64)>()?.into_iter().collect();
     let tables: Vec<(String, String, String, String, String, String)> = stack.rows()?;
     let replicated: Vec<(String,)> = stack.rows()?;
     let paths: Vec<(String, String, String)> = stack.rows()?;
-    let parts: Vec<(String, String, u64, Part)> = stack.rows()?;
+    // The read of the parts has left no rows here.
+    stack.rows::<()>()?;
     let mutations: Vec<(String, String, u8, u64)> = stack.rows()?;
     let detached: Vec<(String, String, String)> = stack.rows()?;
     let table = |(database, name, uuid, engine, engine_full, create_query): (String, String, _, _, _, _)| {
@@ -49,9 +62,7 @@ async fn one(
         table.parts.mutating = mutations.is_some_and(|(.., all_done, _)| *all_done == 0);
         table.parts.foreign_mutation = mutations.map_or(0, |(.., foreign)| *foreign);
         table.parts.last_mutation = table.parts.foreign_mutation;
-        for (.., data_version, part) in parts.iter().filter(|(of, table, ..)| is_own(of, table)) {
-            table.parts.add(part.clone(), *data_version);
-        }
+        table.parts.add_all(parts.of(&table.name));
         table
     };
     let (label, tables) = (endpoint.label().to_owned(), tables.into_iter().map(table).collect());

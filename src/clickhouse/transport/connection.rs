@@ -187,10 +187,23 @@ impl Connection {
     where
         T: RowOwned + RowRead + Read + Attributed,
     {
-        let rows: Vec<T> = self.transport.read(endpoint, sql).await?;
-        let server = rows.first().and_then(|row| ServerUuid::parse(row.server()));
-        let server = server.ok_or(ReadFailure::Malformed)?;
-        if rows.iter().any(|row| ServerUuid::parse(row.server()).as_ref() != Some(&server)) {
+        self.read_into::<T, Vec<T>>(endpoint, sql).await
+    }
+
+    /// The same for an answer that is too large to keep as it is. `C` gets each row as it arrives.
+    pub(in crate::clickhouse) async fn read_into<T, C>(
+        &self,
+        endpoint: &Endpoint,
+        sql: &Sql,
+    ) -> Result<(ServerUuid, C), ReadFailure>
+    where
+        T: RowOwned + RowRead + Read + Attributed,
+        C: Default + Extend<T>,
+    {
+        let Answered { first_server, has_other_server, rows } =
+            self.transport.read::<T, Answered<C>>(endpoint, sql).await?;
+        let server = first_server.as_deref().and_then(ServerUuid::parse).ok_or(ReadFailure::Malformed)?;
+        if has_other_server {
             return Err(ReadFailure::WrongServer);
         }
         self.reached(endpoint, &server)?;
@@ -206,7 +219,7 @@ impl Connection {
     where
         T: RowOwned + RowRead + Read,
     {
-        self.transport.read(endpoint, sql).await
+        self.transport.read::<T, Vec<T>>(endpoint, sql).await
     }
 
     /// the query of a check.
@@ -274,6 +287,23 @@ impl Connection {
         }
         servers.insert(endpoint.label().to_owned(), server.clone());
         Ok(())
+    }
+}
+
+/// Rows, and which servers have given them.
+#[derive(Default)]
+struct Answered<C> {
+    first_server: Option<String>,
+    has_other_server: bool,
+    rows: C,
+}
+
+impl<T: Attributed, C: Extend<T>> Extend<T> for Answered<C> {
+    fn extend<I: IntoIterator<Item = T>>(&mut self, rows: I) {
+        self.rows.extend(rows.into_iter().inspect(|row| {
+            let first = self.first_server.get_or_insert_with(|| row.server().to_owned());
+            self.has_other_server |= first.as_str() != row.server();
+        }));
     }
 }
 

@@ -51,7 +51,8 @@ impl Transport {
         let client = all.fold(self.client(endpoint, &wire, false), |client, (name, value)| {
             client.with_setting(name, value)
         });
-        let rows = tokio::time::timeout(limits.time + GRACE, quietly(all_rows::<T>(&client, sql))).await;
+        let rows =
+            tokio::time::timeout(limits.time + GRACE, quietly(all_rows::<T, Vec<T>>(&client, sql))).await;
         let traffic = wire.seal();
         if traffic.refused {
             return Err(ReadFailure::NoAnswer(without_exception(traffic.opening)));

@@ -48,6 +48,8 @@ const READ_BYTES_MAX: u64 = 16 * 1024 * 1024;
 /// Most rows of a read: a thousand queue entries on as many hosts as a cluster may have, and more. An empty row is a byte or
 /// two on the wire, and many times that in memory.
 const READ_ROWS_MAX: usize = 100_000;
+/// A connection that stays open keeps its buffer, and there are several for each server. The head of an answer must fit into it.
+const KEPT_BUFFER_BYTES_MAX: usize = 64 * 1024;
 /// Longest answer of a mutation or a distributed statement.
 const ONE_SHOT_BYTES_MAX: u64 = 4 * 1024 * 1024;
 
@@ -183,7 +185,11 @@ impl Transport {
     fn client(&self, endpoint: &Endpoint, wire: &Wire, keep_open: bool) -> Client {
         let connector =
             Connector { inner: self.connector.clone(), timeout: self.timeouts.connect, wire: wire.clone() };
-        let http = legacy::Client::builder(TokioExecutor::new())
+        let mut http = legacy::Client::builder(TokioExecutor::new());
+        if keep_open {
+            http.http1_max_buf_size(KEPT_BUFFER_BYTES_MAX);
+        }
+        let http = http
             .pool_max_idle_per_host(usize::from(keep_open))
             .http1_max_headers(heartbeat::HEADERS_MAX)
             .retry_canceled_requests(false)
@@ -193,21 +199,23 @@ impl Transport {
         self.headers.0.iter().fold(client, |client, (name, value)| client.with_header(*name, value.clone()))
     }
 
-    /// A read, bounded in time and size.
-    pub(super) async fn read<T>(&self, endpoint: &Endpoint, sql: &Sql) -> Result<Vec<T>, ReadFailure>
+    /// A read, bounded in time and size. Each attempt gives its rows to a new `C`, as they arrive.
+    pub(super) async fn read<T, C>(&self, endpoint: &Endpoint, sql: &Sql) -> Result<C, ReadFailure>
     where
         T: RowOwned + RowRead + Read,
+        C: Default + Extend<T>,
     {
-        self.pace.read(endpoint.label(), self.timeouts.read, || self.read_once(endpoint, sql)).await
+        self.pace.read(endpoint.label(), self.timeouts.read, || self.read_once::<T, C>(endpoint, sql)).await
     }
 
-    async fn read_once<T>(&self, endpoint: &Endpoint, sql: &Sql) -> Result<Vec<T>, ReadFailure>
+    async fn read_once<T, C>(&self, endpoint: &Endpoint, sql: &Sql) -> Result<C, ReadFailure>
     where
         T: RowOwned + RowRead + Read,
+        C: Default + Extend<T>,
     {
         if let Some(line) = self.idle.as_ref().and_then(|idle| idle.take(endpoint.label())) {
             line.wire.reopen(READ_BYTES_MAX);
-            match self.read_on(line, endpoint, sql).await {
+            match self.read_on::<T, C>(line, endpoint, sql).await {
                 // The server closed the idle connection just as it was taken.
                 Err(ReadFailure::NoAnswer(Silence::Closed)) => {}
                 rows => return rows,
@@ -220,14 +228,15 @@ impl Transport {
                 client.with_setting(name, value)
             })
             .with_setting(settings::JSON_NUMBERS.0, settings::JSON_NUMBERS.1);
-        self.read_on(Line { client, wire }, endpoint, sql).await
+        self.read_on::<T, C>(Line { client, wire }, endpoint, sql).await
     }
 
-    async fn read_on<T>(&self, line: Line, endpoint: &Endpoint, sql: &Sql) -> Result<Vec<T>, ReadFailure>
+    async fn read_on<T, C>(&self, line: Line, endpoint: &Endpoint, sql: &Sql) -> Result<C, ReadFailure>
     where
         T: RowOwned + RowRead + Read,
+        C: Default + Extend<T>,
     {
-        let rows = quietly(all_rows::<T>(&line.client, sql)).await;
+        let rows = quietly(all_rows::<T, C>(&line.client, sql)).await;
         let traffic = line.wire.seal();
         if traffic.refused {
             return Err(ReadFailure::NoAnswer(without_exception(traffic.opening)));
@@ -282,14 +291,18 @@ async fn quietly<F: Future>(call: F) -> F::Output {
     call.with_subscriber(NoSubscriber::new()).await
 }
 
-async fn all_rows<T: RowOwned + RowRead>(client: &Client, sql: &Sql) -> Result<Vec<T>, ClientError> {
+async fn all_rows<T: RowOwned + RowRead, C: Default + Extend<T>>(
+    client: &Client,
+    sql: &Sql,
+) -> Result<C, ClientError> {
     let mut cursor = client.query_raw(sql.text()).fetch::<T>()?;
-    let mut rows = Vec::new();
+    let (mut rows, mut count) = (C::default(), 0);
     while let Some(row) = cursor.next().await? {
-        if rows.len() == READ_ROWS_MAX {
+        if count == READ_ROWS_MAX {
             return Err(ClientError::Unsupported("too many rows".to_owned()));
         }
-        rows.push(row);
+        rows.extend([row]);
+        count += 1;
     }
     Ok(rows)
 }

@@ -108,6 +108,7 @@ impl Past {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::observation::parts::PartFacts;
 
     const DAY: u64 = 86_400;
     const CREATED: u64 = 1_000 * DAY;
@@ -116,9 +117,15 @@ mod tests {
     fn source(is_replicated: bool, parts: &[(&str, u64, u64, u64)]) -> Table {
         let mut table = Table { keeper_path: is_replicated.then(|| "/events".into()), ..Table::default() };
         for (partition, min_block, max_block, written_seconds) in parts.iter().copied() {
-            let part = Part { partition: partition.into(), min_block, max_block, rows: 1, ..Part::default() };
+            let part = PartFacts {
+                partition: partition.into(),
+                min_block,
+                max_block,
+                rows: 1,
+                ..PartFacts::default()
+            };
             table.parts.add(
-                Part { written_seconds, expires_seconds: written_seconds + 30 * DAY, ..part },
+                (written_seconds, PartFacts { expires_seconds: written_seconds + 30 * DAY, ..part }),
                 min_block,
             );
         }

@@ -26,14 +26,17 @@ use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::rebuild::{Background, Mark, NewTable, QUERY_PREFIX, SnapshotRequest};
 
 /// The fields of a `Part`.
-const PART: &str = "name, partition_id, min_block_number, max_block_number, rows, data_uncompressed_bytes, cityHash64(hash_of_all_files), \
-    toUInt64(delete_ttl_info_max), toBool(has_lightweight_delete), toBool(level), toUInt64(modification_time), \
-    toUInt64(arrayMin(arrayFilter(it -> it > 0, arrayPushBack(rows_where_ttl_info.min, delete_ttl_info_min))))";
+const PART: &str = "toUInt64(modification_time), (name, partition_id, min_block_number, max_block_number, rows, data_uncompressed_bytes, \
+    cityHash64(hash_of_all_files), toUInt64(delete_ttl_info_max), toBool(has_lightweight_delete), toBool(level), \
+    toUInt64(arrayMin(arrayFilter(it -> it > 0, arrayPushBack(rows_where_ttl_info.min, delete_ttl_info_min)))))";
 const MUTATION_ID: &str = "toUInt64OrZero(extract(mutation_id, '[0-9]+'))";
 /// It rises with each mutation of a table, and is 0 for those of a rebuild.
 fn mutation_number() -> String {
     format!("if(position(command, '{QUERY_PREFIX}') = 0, {MUTATION_ID} + 1, 0)")
 }
+
+/// Which of the reads of a [`snapshot`] lists the parts.
+pub(in crate::clickhouse) const READ_OF_PARTS: u8 = 5;
 
 /// The clock, the tables, their databases' engines, their Keeper paths and the running statements. With `parts_of`, also parts and
 /// mutations, and on request the parts that a user has detached.
@@ -64,6 +67,7 @@ pub(in crate::clickhouse) fn snapshot(ask: &SnapshotRequest) -> Vec<Inner> {
             literal(target)
         ),
     ];
+    debug_assert_eq!(reads.len(), usize::from(READ_OF_PARTS));
     if !ask.parts_of.is_empty() {
         let own = ask.parts_of.iter().map(|it| TableName { table: it.clone(), ..ask.target.clone() });
         let these = among("table", &Vec::from_iter(own.chain(ask.sources.clone())));

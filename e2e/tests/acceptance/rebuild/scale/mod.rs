@@ -5,13 +5,14 @@ mod events;
 mod idle;
 mod interrupted;
 mod judge;
+mod memory;
 mod query_log;
 mod room;
 mod work;
 
 use super::trial::{Table, Trial, has_outcome};
 use crate::case::{Case, case};
-use crate::shapes::{ONE_SERVER, TWO_BY_ONE};
+use crate::shapes::{ONE_SERVER, SIX_BY_THREE, TWO_BY_ONE};
 use interrupted::Victim;
 use publication_e2e::Result;
 
@@ -49,6 +50,7 @@ pub const CASES: &[Case] = &[
     }),
     case("rebuild_of_5000_daily_partitions", ONE_SERVER, |s| Box::pin(events::daily_partitions(s))).long(),
     case("rebuild_with_a_large_record", ONE_SERVER, |s| Box::pin(events::large_record(s))).long(),
+    case("rebuild_memory_on_18_servers", SIX_BY_THREE, |s| Box::pin(memory::many_parts(s))).long(),
     case("judged_work_of_a_plain_table", 2, |s| Box::pin(judge::work(s, &judge::PLAIN))).long(),
     case("judged_work_of_a_replacing_table", 2, |s| Box::pin(judge::work(s, &judge::REPLACING))).long(),
     case("judged_work_of_a_longer_key", 2, |s| Box::pin(judge::work(s, &judge::LONGER_KEY))).long(),

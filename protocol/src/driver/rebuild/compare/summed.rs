@@ -17,7 +17,7 @@ pub(in crate::driver::rebuild) struct HourlySum {
 #[derive(Debug, Clone)]
 enum Masked {
     /// These are their sums.
-    Known(Vec<HourlySum>),
+    Known(Box<[HourlySum]>),
     /// The part's sums are right, and these rows are not read yet.
     Unread,
     /// The part's sums count all its stored rows, so these rows have yet to be taken off.
@@ -39,7 +39,7 @@ pub(super) struct Summed {
 
 impl Summed {
     pub(super) fn unread(part: &Part) -> Self {
-        let masked = if part.is_masked { Masked::Unread } else { Masked::Known(Vec::new()) };
+        let masked = if part.is_masked { Masked::Unread } else { Masked::Known(Box::default()) };
         Self { part: part.clone(), offset: 0, sums: Vec::new(), masked, missed_as: None }
     }
 
@@ -84,6 +84,7 @@ impl Summed {
     pub(super) fn take_in(&mut self, offsets: Range<u64>, answer: &[Reading]) -> bool {
         let Some(found) = self.sums_in(answer, offsets.end - offsets.start) else { return false };
         self.offset = offsets.end;
+        self.sums.reserve_exact(found.len().saturating_sub(self.sums.len()));
         found.iter().for_each(|it| add(&mut self.sums, &it.partition, it.hour, it.sum));
         true
     }
@@ -94,7 +95,7 @@ impl Summed {
         if matches!(self.masked, Masked::Included) {
             found.iter().for_each(|it| add(&mut self.sums, &it.partition, it.hour, it.sum.negated()));
         }
-        self.masked = Masked::Known(found);
+        self.masked = Masked::Known(found.into());
         true
     }
 
