@@ -1,5 +1,5 @@
 use super::*;
-use crate::observation::parts::Part;
+use crate::observation::parts::PartFacts;
 use crate::rebuild::changes::set_checkpoint;
 use serde_json::json;
 
@@ -10,7 +10,7 @@ fn table(ids: &[String], borders: &[u64]) -> Parts {
         for pair in borders.windows(2) {
             let (min_block, max_block, rows) = (pair[0], pair[1] - 1, (pair[1] - pair[0]) * 1_000);
             table.add(
-                Part { partition: id.clone(), min_block, max_block, rows, ..Part::default() },
+                PartFacts { partition: id.clone(), min_block, max_block, rows, ..PartFacts::default() },
                 min_block,
             );
         }

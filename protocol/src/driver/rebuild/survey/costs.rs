@@ -48,8 +48,9 @@ pub(super) async fn warnings(
             }
             let bytes = Size::of(table.parts.list.iter()).bytes;
             if own.unit == Unit::Part && bytes > request.threshold(8 * TAIL_BYTES_MAX) {
+                let cost = if own.old_partition.is_some() { "that partition" } else { "all rows" };
                 warnings.insert(format!(
-                    "if new rows of {name} merge with a large part that is copied, the rebuild copies that partition again; if the status keeps saying so, stop the inserts into it until the switch"
+                    "if new rows of {name} merge with a large part that is copied, the rebuild copies {cost} again; if the status keeps saying so, stop those inserts until the switch"
                 ));
             }
         }
