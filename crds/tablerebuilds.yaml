@@ -51,7 +51,7 @@ spec:
                     `Deduplication`: the new table merges or hides rows that the old one keeps apart. `ChangedColumns`: inserts of the last hour, or a view,
                     would not fit the new columns. `LostHistory`: a backfill drops keys or lowers totals, or `definition` has a new or shorter TTL. `MixedReads`: while the shards of a rebalance
                     switch, a query can count moved rows twice or not at all. `OtherBatches`: a view's totals depend on how rows are split into inserts, and a
-                    backfill splits them differently.
+                    backfill splits them differently. `UncheckedKeys`: the rows that arrive after the main copy merge by the new keys without a scan, as those after the switch do.
                   enum:
                   - LostInserts
                   - RepeatedInserts
@@ -60,8 +60,9 @@ spec:
                   - LostHistory
                   - MixedReads
                   - OtherBatches
+                  - UncheckedKeys
                   type: string
-                maxItems: 7
+                maxItems: 8
                 type: array
               approval:
                 description: |-
