@@ -1,4 +1,5 @@
-# The preview offers UncheckedKeys for a large table. With that risk, the last rows are not scanned.
+# The preview offers UncheckedKeys for a large table. With that risk, the last rows are not scanned, so an update that
+# moves to another account leaves its old row.
 # proves: Y-11
 smallThresholds: true
 steps:
@@ -13,10 +14,10 @@ steps:
   - sql: |
       CREATE TABLE since ENGINE = Memory AS SELECT now64(6) AS at;
   - sql: |
-      INSERT INTO target VALUES (7, 7, 'paid');
+      INSERT INTO target VALUES (7, 8, 'paid');
   - sql: |
       CREATE TABLE wanted ENGINE = Memory AS
-        SELECT count(), sum(cityHash64(toString(tuple(*)))) FROM (SELECT * FROM target FINAL);
+        SELECT count(), sum(cityHash64(toString(tuple(*)))) FROM (SELECT * FROM target);
   - change: {accept: [ChangedColumns, UncheckedKeys], cutover: Automatic}
   - expect: {status: Succeeded, warnings: [without a scan]}
   - rows:

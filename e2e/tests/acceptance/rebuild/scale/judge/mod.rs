@@ -20,10 +20,11 @@ use site::Site;
 use std::time::Duration;
 use tokio::sync::Notify;
 
-const SIZES: [(&str, u64); 2] = [("small", 200_000), ("large", 2_000_000)];
+/// The large table takes longer, so it goes first and decides how many disturbances the small one gets.
+const SIZES: [(&str, u64); 2] = [("large", 2_000_000), ("small", 200_000)];
 /// So many come during the copy, and further ones until the switch.
 const DISTURBANCES: u64 = 5;
-/// Each size is copied in about so many chunks, so that both get about as many disturbances.
+/// Each size is copied in about so many chunks.
 const CHUNKS: u64 = 25;
 /// The last of these disturbances comes after three fifths of the chunks.
 const CHUNKS_BETWEEN: usize = 3;
@@ -38,20 +39,23 @@ pub async fn work(s: &mut Stage, scenario: &Scenario) -> Result<()> {
     if let Some(option) = scenario.variant.grants() {
         s.grant_besides(option).await?;
     }
-    let mut bills = Vec::new();
+    let (mut bills, mut disturbances) = (Vec::new(), None);
     for (name, rows) in SIZES.into_iter().filter(|(name, _)| is_selected(name)) {
-        let bill = rebuild(s, &Site::new(name, scenario, rows)).await.context(name)?;
-        eprintln!("\n{name}: {}", bill.summary());
+        let site = Site::new(name, scenario, rows);
+        let bill = rebuild(s, &site, disturbances).await.context(name)?;
+        disturbances = Some(site.disturbances.get());
+        eprintln!("\n{name}, {} disturbances: {}", site.disturbances.get(), bill.summary());
         bill.is_fair(rows).context(name)?;
         bills.push(bill);
     }
     match bills.as_slice() {
-        [small, large] => at_most("rows read at ten times the size", large.read_rows, 12 * small.read_rows),
+        [large, small] => at_most("rows read at ten times the size", large.read_rows, 12 * small.read_rows),
         _ => bills.first().map(drop).context("a size that REBUILD_ONLY selects"),
     }
 }
 
-async fn rebuild(s: &mut Stage, site: &Site<'_>) -> Result<Bill> {
+/// The disturbances go on until the rebuild has ended, or else up to the `wanted` number. The switch waits for all but one.
+async fn rebuild(s: &mut Stage, site: &Site<'_>, wanted: Option<u64>) -> Result<Bill> {
     let trial = Trial::new(s, site.name);
     site.create(&trial).await?;
     let tables = Bill::tables(&trial).await?;
@@ -78,8 +82,13 @@ async fn rebuild(s: &mut Stage, site: &Site<'_>) -> Result<Bill> {
         }
     }
     let (trial, ended) = (Trial::new(s, site.name), Notify::new());
+    let is_due = |ahead: u64| wanted.map(|all| site.disturbances.get() + ahead <= all);
+    while is_due(2) == Some(true) {
+        tokio::time::sleep(PACE).await;
+        site.disturb(&trial).await?;
+    }
     let disturbing = async {
-        while tokio::time::timeout(PACE, ended.notified()).await.is_err() {
+        while is_due(1) != Some(false) && tokio::time::timeout(PACE, ended.notified()).await.is_err() {
             site.disturb(&trial).await?;
         }
         Ok(())

@@ -20,7 +20,7 @@ pub struct Site<'a> {
     pub name: &'static str,
     pub scenario: &'a Scenario,
     pub rows: u64,
-    disturbances: Cell<u64>,
+    pub disturbances: Cell<u64>,
     /// All times count from here, so that two tables can get the same rows.
     started_seconds: Cell<u64>,
 }
