@@ -12,7 +12,7 @@ steps:
   - sql: |
       INSERT INTO target VALUES (150000, 0, 2, 2, 1);
       -- This holds back the switch. A pass copies no rows in the first two seconds after the comparison.
-      ALTER TABLE target MODIFY COMMENT 'orders';
+      ALTER TABLE target__pub_new MODIFY COMMENT 'orders';
       SELECT sleep(2);
   - change: {cutover: Automatic}
   - expect: {status: Blocked, error: [the comment has changed]}

@@ -33,7 +33,7 @@ steps:
       CREATE TABLE wanted ENGINE = Memory AS SELECT count(), sum(cityHash64(*)) FROM (SELECT * FROM target FINAL);
       -- This is the long wait. With small thresholds, a result holds only for as long as its queries have taken.
       SELECT sleep(3);
-      ALTER TABLE target__pub_new MODIFY COMMENT 'orders';
+      ALTER TABLE target MODIFY COMMENT '';
   - expect: {status: Succeeded}
   - rows:
       of: |
