@@ -214,6 +214,8 @@ impl Method {
         self.is_of_a_rebuild()
             && !self.mapping.old.merges_rows()
             && !self.criteria.outlives_target
+            // The comparison also leaves out the rows that expire soon.
+            && self.criteria.expiry.new.is_empty()
             && self.scans.iter().any(|it| matches!(it, Scan::Joined { .. }))
     }
 
