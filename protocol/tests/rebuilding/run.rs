@@ -265,9 +265,13 @@ impl Run {
     fn judge(self) -> Result<BTreeSet<&'static str>, String> {
         // The first write may arrive after the object is gone. It has touched no table, and the next rebuild takes the row.
         let record = self.stored().filter(|record| record.stage != Stage::Pending);
+        let has_stray_mutation = self.ports.with(|_, servers| servers.has_stray_mutation);
         let (ending, table) = match record.as_ref().map(|record| &record.ending) {
             Some(Some(Ending::Switched { late_rows: None, .. })) => ("switched", NEW),
             Some(Some(Ending::Switched { .. })) if self.changed_late => ("failed audit", NEW),
+            Some(Some(Ending::Switched { late_rows: Some(0), .. })) if has_stray_mutation => {
+                ("failed audit", NEW)
+            }
             None | Some(Some(Ending::Cancelled)) if self.objects.wish == Wish::Cancel => ("cancelled", OLD),
             other => return Err(format!("it has ended as {other:?}")),
         };
@@ -283,7 +287,7 @@ impl Run {
                 }
                 while servers.tables.replica_mut(table, at).work() {}
                 self.oracle
-                    .check_rows(servers, table, at, has_failed_audit)
+                    .check_rows(servers, table, at, has_failed_audit && self.changed_late)
                     .map_err(|why| format!("{ending}, and {why}"))?;
                 if has_failed_audit
                     && servers.tables.replica_mut(OLD, at).settings.remove(&Mark::Numbering).is_none()

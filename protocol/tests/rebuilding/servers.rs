@@ -4,6 +4,7 @@ use super::clients::{Clients, running_replica};
 use super::table::{Tables, covers, hash, partition_of};
 use super::task::{Task, shard_of_server};
 use super::workload::Admission;
+use crate::support::build::OLD;
 use crate::support::world::Inner;
 use publication_protocol::authority::local::LocalOutcome;
 use publication_protocol::sqltext::TableName;
@@ -51,6 +52,8 @@ pub struct Servers {
     pub copies: BTreeMap<String, Copy>,
     /// With the time at which each arrives, and where.
     pub late: Vec<(u64, usize, Order)>,
+    /// A DELETE for the candidate has arrived after its deadline and the EXCHANGE, and left the old table an empty mutation.
+    pub has_stray_mutation: bool,
     pub violation: Option<String>,
     pub reached: BTreeSet<&'static str>,
     task: Task,
@@ -92,7 +95,9 @@ impl Servers {
                 change: Change::Delete(deletion) | Change::Mask(deletion),
                 until_seconds,
             } => {
-                let table = self.tables.on(number_of(world, at, &method.mapping.new.name)?, at);
+                let number = number_of(world, at, &method.mapping.new.name)?;
+                self.has_stray_mutation |= number == OLD && !in_time(until_seconds);
+                let table = self.tables.on(number, at);
                 let ids = table.committed.deleted_by(deletion).into_iter().filter(|_| in_time(until_seconds));
                 table.delete("0".to_owned(), ids.collect());
                 self.reached.insert(if deletion.condition.is_some() {
