@@ -229,6 +229,7 @@ async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
         claims: Arc::default(),
         queues: queues::Queues::default(),
         served_waits: served_waits::ServedWaits::default(),
+        has_new_server: per_object::PerObject::default(),
         refused: Refused::default(),
     });
     let of_publications = Arc::new(publication::Context::new(Arc::clone(&shared)));

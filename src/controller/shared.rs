@@ -42,6 +42,8 @@ pub(crate) struct Shared {
     pub(crate) claims: Arc<Claims>,
     pub(crate) queues: Queues,
     pub(crate) served_waits: super::served_waits::ServedWaits,
+    /// whether each PublicationCluster has a new server, or may be about to get one.
+    pub(crate) has_new_server: super::per_object::PerObject<bool>,
     pub(crate) receipts: ReceiptStore,
     /// Backoff after writes that the API server refused.
     pub(crate) refused: Refused,

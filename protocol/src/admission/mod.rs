@@ -319,10 +319,15 @@ impl<'a> Judge<'a> {
         name: &'a str,
     ) -> Option<Layout<'a>> {
         let (field, code, target) = (side.field(), side.code(), side == Side::Target);
+        let is_on_some = facts.iter().any(|(_, fact)| fact.identity().is_some());
+        let if_missing = match side {
+            Side::Target => Some(remedies::TARGET_MISSING),
+            Side::Candidate => is_on_some.then_some(remedies::CANDIDATE_ON_SOME),
+        };
         for (member, fact) in facts {
             let (found, remedy) = match fact {
                 TableFact::Generation { .. } => continue,
-                TableFact::Absent => ("is missing".to_owned(), target.then_some(remedies::TARGET_MISSING)),
+                TableFact::Absent => ("is missing".to_owned(), if_missing),
                 TableFact::Other(other) => (why_no_generation(other), no_generation(target, other)),
             };
             let message = format!("{field}: {name} {found} on {member}");

@@ -31,6 +31,10 @@ pub const TARGET_PATH: &str = "ClickHouse refuses to rename this table, so no pu
 /// K27: under the candidate's name may be what was published before.
 pub const CANDIDATE_DIFFERS: &str = "Build a candidate under a new name with one CREATE TABLE … ON CLUSTER. If an earlier publication of these tables stopped halfway, finish or revert it first (docs/operations/recovery.md).";
 
+/// B-7: some servers have the candidate, and others do not.
+pub(crate) const CANDIDATE_ON_SOME: &str =
+    "Create the candidate with one `CREATE TABLE … ON CLUSTER`, with `{uuid}` in its Keeper path.";
+
 /// B-7.
 pub const CANDIDATE_IS_TARGET: &str =
     "Create a new object whose `spec.candidate` is the table that you built to replace the target.";

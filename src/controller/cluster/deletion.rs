@@ -42,6 +42,7 @@ pub(super) async fn handle(cluster: &Resolved<'_>, ctx: &Context) -> kube::Resul
         set_finalizer(&ctx.shared.client, cluster.object, Finalizer::Remove, &cluster.version).await?;
     }
     ctx.remembered.remove(&cluster.uid);
+    ctx.shared.has_new_server.remove(&cluster.uid);
     Ok(Some(Action::await_change()))
 }
 

@@ -61,9 +61,14 @@ pub(super) async fn after_bootstrap(
         environment: &System,
     };
     let follower = Follower { cluster, replicas, root, ctx, ports };
+    if has_changed {
+        // Publications see the new server's tables as soon as the binding is written.
+        ctx.shared.has_new_server.set(&cluster.uid, true);
+    }
     match follower.bind(has_changed).await {
         Ok(_) if has_changed => Following { finding: Some(follower.announce().await), warning: None },
         Ok(followed) => {
+            ctx.shared.has_new_server.set(&cluster.uid, follower.has_new_server(&followed));
             let (records, candidates) =
                 (follower.records(&followed).await, follower.candidates(&followed).await);
             Following { finding: None, warning: records.and(candidates).err() }

@@ -6,10 +6,11 @@ use crate::api::{
     REQUESTED_AT_ANNOTATION, is_true,
 };
 use crate::cluster_access::{created_ms, deadline_ms, deadline_passed};
+use crate::controller::shared::Shared;
 use crate::kubernetes::writes::{Version, has_finalizer};
 use crate::kubernetes::written::Written;
 use kube::ResourceExt;
-use kube::runtime::reflector::{ObjectRef, Store};
+use kube::runtime::reflector::ObjectRef;
 use publication_protocol::canonical::Canonical;
 use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::{AcceptedRetry, ObjectState, RetryStatus, WaitedFor};
@@ -82,10 +83,11 @@ impl Input {
     }
 
     /// notes whether the object waits for a change of its cluster instead of being blocked by it.
-    pub(super) fn among(mut self, clusters: &Store<ExtendedCluster>) -> Self {
+    pub(super) fn among(mut self, shared: &Shared) -> Self {
+        let Some(cluster) = shared.caches.clusters.get(&self.cluster) else { return self };
         let is_young = self.begun_ms < created_ms(&self.object) + EXPECTS_CHANGES_MS;
-        self.state.expects_changes =
-            is_young && clusters.get(&self.cluster).is_some_and(|cluster| cluster.follows_membership());
+        self.state.expects_changes = is_young && cluster.follows_membership();
+        self.state.has_new_server = shared.has_new_server.get(&cluster.uid().unwrap_or_default());
         self
     }
 

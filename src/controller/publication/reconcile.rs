@@ -78,7 +78,7 @@ pub(crate) async fn reconcile(object: Arc<ExtendedPublication>, ctx: Arc<Context
         return Ok(caches.retry());
     }
     let work = async {
-        let input = Input::new(object, &caches.written, now().wall_ms).among(&caches.clusters);
+        let input = Input::new(object, &caches.written, now().wall_ms).among(&ctx.shared);
         if ctx.pending_releases.take(&input.object) {
             release_slot(&input, &ctx).await;
             // The API server shows the object as finished, and the cache has yet to.

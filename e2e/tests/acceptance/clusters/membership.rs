@@ -1,6 +1,7 @@
 //! replicas and shards come and go under `discovery` and `membership: Follow`.
 
 use crate::case::{Case, case};
+use crate::publish::desk::Desk;
 use crate::recovery::verdicts::applied;
 use crate::shapes::UNEVEN;
 use crate::stage::{SOON, SPACE, Stage, expect};
@@ -15,6 +16,7 @@ use serde_json::{Value, json};
 pub const CASES: &[Case] = &[
     case("replicas_are_followed", 2, |s| Box::pin(replicas(s))).by_default(),
     case("shards_are_followed", UNEVEN, |s| Box::pin(shards(s))),
+    case("servers_join_after_the_load", UNEVEN, |s| Box::pin(after_the_load(s))),
     case("outdated_replica_is_followed", 2, |s| Box::pin(outdated(s))),
     case("strangers_are_not_followed", 2, |s| Box::pin(strangers(s))),
 ];
@@ -146,12 +148,8 @@ async fn replicas(s: &mut Stage) -> Result<()> {
     expect(&format!("events in {events}"), &said, &[true; 2])
 }
 
-/// An installer copies the tables, and publications go on before the server is in the cluster.
-// proves: X-3
-async fn outdated(s: &mut Stage) -> Result<()> {
-    let _cluster = follow(s).await?;
-    publish(s, 1, &[&[0, 1]], json!({})).await?;
-    s.env.cluster.list_all_but(&[1]).await?;
+/// Publishes generation 2, and leaves member 1 with a copy of generation 1 as its target.
+async fn outdate_unlisted_replica(s: &Stage) -> Result<()> {
     let (cluster, database) = (&s.env.cluster, &s.database);
     let with_uuid = [("show_table_uuid_in_table_create_query_if_not_nil", "1")];
     let show = format!("SHOW CREATE TABLE {database}.orders FORMAT TSVRaw");
@@ -159,6 +157,16 @@ async fn outdated(s: &mut Stage) -> Result<()> {
     cluster.sql(1, &format!("DROP TABLE {database}.orders SYNC")).await?;
     publish(s, 2, &[&[0]], json!({"retain": {"seconds": 3600}})).await?;
     cluster.sql(1, &copied).await?;
+    Ok(())
+}
+
+/// An installer copies the tables, and publications go on before the server is in the cluster.
+// proves: X-3
+async fn outdated(s: &mut Stage) -> Result<()> {
+    let _cluster = follow(s).await?;
+    publish(s, 1, &[&[0, 1]], json!({})).await?;
+    s.env.cluster.list_all_but(&[1]).await?;
+    outdate_unlisted_replica(s).await?;
 
     s.env.cluster.list_all_but(&[]).await?;
     let (cluster, database) = (&s.env.cluster, &s.database);
@@ -204,6 +212,43 @@ async fn shards(s: &mut Stage) -> Result<()> {
         s.published_by_shard(&[3, 3]).await.map(Seen::Done)
     })
     .await
+}
+
+/// `publish` must not call for a person while the operator brings a new server up to date.
+// proves: X-3
+async fn after_the_load(s: &mut Stage) -> Result<()> {
+    let _cluster = follow(s).await?;
+    let desk = Desk::new(s).await?;
+    publish(s, 1, &[&[0, 1], &[2]], json!({})).await?;
+
+    // While no server is new, a candidate that some lack is the author's mistake.
+    let local = format!(
+        "CREATE TABLE {0}.orders__pub_local ({COLUMNS}) ENGINE = ReplicatedMergeTree('/{0}/local', 'a') ORDER BY id",
+        s.database
+    );
+    s.env.cluster.sql(0, &local).await?;
+    desk.run(s, &["--candidate", "orders__pub_local", "--rows", "1"], 4, "CANDIDATE_INVALID").await?;
+
+    s.env.cluster.list_all_but(&[1, 2]).await?;
+    cluster_says(s, "has no server left").await?;
+    applied(s, "rebound-cluster").await?;
+    s.env.wait_cluster_ready(SOON).await?;
+    s.env.cluster.sql(2, &format!("TRUNCATE TABLE {}.orders", s.database)).await?;
+
+    outdate_unlisted_replica(s).await?;
+
+    build(s, 3, &[&[0]]).await?;
+    s.env.cluster.list_all_but(&[2]).await?;
+    desk.run(s, &["--candidate", "orders__pub_3", "--rows", "3", "--timeout", "3m"], 0, "Succeeded").await?;
+    expect("rows with a new replica", &s.env.cluster.counts(&s.database, "orders").await?, &vec![3, 3, 0])?;
+
+    build(s, 4, &[&[0, 1]]).await?;
+    s.env.cluster.list_all_but(&[]).await?;
+    desk.run(s, &["--candidate", "orders__pub_4", "--rows", "4"], 0, "Succeeded").await?;
+    expect("rows with a new shard", &s.env.cluster.counts(&s.database, "orders").await?, &vec![4, 4, 0])?;
+
+    desk.run(s, &["--candidate", "orders__pub_misspelt", "--rows", "1"], 4, "CANDIDATE_INVALID").await?;
+    Ok(())
 }
 
 // proves

@@ -36,9 +36,8 @@ struct SetInput {
 impl SetInput {
     fn new(object: Arc<ExtendedSet>, ctx: &Context) -> Self {
         let (written, now_ms) = (&ctx.shared.caches.written, now().wall_ms);
-        let input = |view: ExtendedPublication| {
-            Input::new(Arc::new(view), written, now_ms).among(&ctx.shared.caches.clusters)
-        };
+        let input =
+            |view: ExtendedPublication| Input::new(Arc::new(view), written, now_ms).among(&ctx.shared);
         let mut tables: Vec<Input> = object.tables().into_iter().map(input).collect();
         let mut whole = input(object.as_whole());
         // S-4: one witness stands for every table. Neither lost access nor a deleted cluster stops the set half way.

@@ -7,6 +7,7 @@ use crate::strategy::exchange::classify::{Cause, Classification};
 use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
+use crate::types::remedies::{CANDIDATE_ON_SOME, TARGET_DIFFERS};
 use crate::types::rule::Rule;
 
 const CHANGE_AGAIN_MS: u64 = 5_000;
@@ -95,8 +96,12 @@ impl Conclusion {
             ErrorCode::AuthorityUnavailable => finding.is_about(Rule::B5),
             _ => is_drift || finding.cause() == Some(FindingCause::ExtraReplica),
         };
+        self.is_blocked_only_by(is_change)
+    }
+
+    fn is_blocked_only_by(&self, test: impl Fn(&Finding) -> bool) -> bool {
         let mut blocking = self.report.findings.iter().filter(|it| it.severity == Severity::Block).peekable();
-        blocking.peek().is_some() && blocking.all(is_change)
+        blocking.peek().is_some() && blocking.all(test)
     }
 
     /// nobody has to act on a change that the operator follows. A table that a replica lacks may come too.
@@ -106,7 +111,12 @@ impl Conclusion {
         }
         let is_of_tables =
             |finding: &Finding| [Rule::B3, Rule::B7, Rule::P3].iter().any(|it| finding.is_about(*it));
-        if self.sees_change_of_cluster() {
+        // the operator gives a new server the candidate, and replaces its outdated target.
+        let will_be_supplied =
+            |finding: &Finding| matches!(finding.remedy, Some(CANDIDATE_ON_SOME | TARGET_DIFFERS));
+        if self.sees_change_of_cluster()
+            || (object.has_new_server && self.is_blocked_only_by(will_be_supplied))
+        {
             self.report.end = End::Waiting;
         } else if !self.report.findings.iter().any(is_of_tables) {
             return;

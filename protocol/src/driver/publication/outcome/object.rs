@@ -32,6 +32,8 @@ pub struct ObjectState {
     pub retry: crate::driver::publication::RetryStatus,
     /// the cluster has `membership: Follow`, and the object is young enough to wait for that without a word.
     pub expects_changes: bool,
+    /// the cluster has a new server, whose tables the operator brings up to date.
+    pub has_new_server: bool,
     /// The value of the `requestedAt` annotation.
     pub requested_at: Option<String>,
 }
