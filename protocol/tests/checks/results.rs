@@ -161,6 +161,8 @@ fn a_check_that_cannot_run_never_passes_whatever_its_severity() {
         (sql(), ReadFailure::AccessDenied, Severity::Block, "checkUser lacks a grant"),
         (sql(), server(202), Severity::Wait, "TOO_MANY_SIMULTANEOUS_QUERIES"),
         (Test::Unique(id()), ReadFailure::Credentials, Severity::Block, "cannot query the other shards"),
+        (Test::Unique(id()), server(279), Severity::Wait, "cannot reach another"),
+        (sql(), server(210), Severity::Wait, "cannot reach another"),
         (Test::NotNull(id()), ReadFailure::Unavailable, Severity::Wait, "h1"),
     ] {
         let audit = measured(warning(test), &answer(), Err(Unmeasured::Query("h1".into(), failure)));

@@ -6,7 +6,7 @@ mod references;
 use crate::case::{Case, case};
 use crate::commands::cli::{run, run_until, text};
 use crate::looks::CANDIDATE;
-use crate::shapes::TWO_BY_TWO;
+use crate::shapes::{TWO_BY_TWO, UNEVEN};
 use crate::stage::{SOON, SPACE, Stage, expect};
 use publication_e2e::Result;
 use publication_e2e::cluster::PUBLISHER;
@@ -25,6 +25,8 @@ const CASES: &[Case] = &[
     case("checks_are_void_after_a_late_insert", 2, |s| Box::pin(late_insert(s))).by_default(),
     case("checks_that_are_slow_hold_up_nobody", 2, |s| Box::pin(slow(s))),
     case("checks_see_a_duplicate_across_shards", TWO_BY_TWO, |s| Box::pin(across_shards(s))),
+    case("checks_wait_for_a_connection", UNEVEN, |s| Box::pin(short_outage(s))),
+    case("checks_block_without_a_connection", UNEVEN, |s| Box::pin(long_outage(s))).long(),
 ];
 
 const USER: &str = "checker";
@@ -343,6 +345,35 @@ async fn slow(s: &mut Stage) -> Result<()> {
         s.env.control_plane.delete(Kind::Publication, SPACE, name).await?;
     }
     running(0).await
+}
+
+/// Publishes while the operator reaches every server, but the servers do not reach each other.
+async fn publish_without_connections(s: &mut Stage) -> Result<()> {
+    s.spoilt = true;
+    s.env.cluster.sharded_with_rows(&s.database, "orders", &[1, 2], 0).await?;
+    s.env.cluster.sharded_with_rows(&s.database, CANDIDATE, &[3, 4], 100).await?;
+    s.env.cluster.sql_everywhere("SYSTEM STOP LISTEN TCP").await?;
+    s.env.publish(&s.publication(7).with(json!({"checks": [{"name": "key", "unique": ["id"]}]}))).await?;
+    let not_run =
+        |it: &Value| (it["status"]["error"]["code"] == "CHECK_NOT_RUN").then(|| it["status"].clone());
+    let status = s.wait(&s.name(), "the check has not run", not_run).await?;
+    expect(&format!("the outcome with {}", status["error"]), &status["outcome"], &Value::Null)
+}
+
+// proves: R-1
+async fn short_outage(s: &mut Stage) -> Result<()> {
+    publish_without_connections(s).await?;
+    s.env.cluster.sql_everywhere("SYSTEM START LISTEN TCP").await?;
+    s.env.wait_outcome(SPACE, &s.name(), "Succeeded", 2 * SOON).await?;
+    s.published_by_shard(&[3, 4]).await
+}
+
+// proves: R-1
+async fn long_outage(s: &mut Stage) -> Result<()> {
+    publish_without_connections(s).await?;
+    s.env.wait_outcome(SPACE, &s.name(), "Blocked", 8 * SOON).await?;
+    s.blocked("CHECK_NOT_RUN").await?;
+    s.expect_entries(0, 0, 0).await
 }
 
 /// Each shard alone is fine. Inside a shard FINAL hides a row that the engine will replace.

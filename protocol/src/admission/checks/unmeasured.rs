@@ -3,7 +3,7 @@
 use super::queries::{Scan, Unmeasured};
 use crate::admission::read_failure;
 use crate::observation::failure::{ReadFailure, Silence};
-use crate::types::finding::Severity;
+use crate::types::finding::{Finding, Severity};
 use crate::types::server_error::*;
 
 const OVER_TIME: &str = "it ran longer than the PublicationCluster's checks.timeoutSeconds";
@@ -11,6 +11,12 @@ const OVER_MEMORY: &str =
     "it needed more than the PublicationCluster's checks.maxMemoryBytes, or than the server had";
 const BETWEEN_SHARDS: &str =
     "it must compare the rows of all shards, and this server cannot query the other shards";
+const NO_CONNECTION: &str = "this server cannot reach another one that the query reads";
+
+/// Whether a check waits for a connection between servers. Only time tells a restart from a wrong address.
+pub(crate) fn waits_for_connection(finding: &Finding) -> bool {
+    finding.severity == Severity::Wait && finding.message.contains(NO_CONNECTION)
+}
 
 /// The reason, and whether it may pass by itself.
 pub(crate) fn explain(why: &Unmeasured, scan: Option<&Scan>) -> (Severity, String) {
@@ -26,15 +32,19 @@ pub(crate) fn explain(why: &Unmeasured, scan: Option<&Scan>) -> (Severity, Strin
             OVER_TIME.to_owned()
         }
         ReadFailure::NoAnswer(Silence::Server(MEMORY_LIMIT_EXCEEDED)) => OVER_MEMORY.to_owned(),
-        ReadFailure::Credentials
-        | ReadFailure::AccessDenied
-        | ReadFailure::BetweenMembers
-        | ReadFailure::NoAnswer(Silence::Server(
-            ATTEMPT_TO_READ_AFTER_EOF
+        ReadFailure::Credentials | ReadFailure::AccessDenied | ReadFailure::BetweenMembers if across => {
+            BETWEEN_SHARDS.to_owned()
+        }
+        ReadFailure::NoAnswer(Silence::Server(
+            code @ (ATTEMPT_TO_READ_AFTER_EOF
+            | DNS_ERROR
+            | SOCKET_TIMEOUT
             | NETWORK_ERROR
             | ALL_CONNECTION_TRIES_FAILED
-            | NO_REMOTE_SHARD_AVAILABLE,
-        )) if across => BETWEEN_SHARDS.to_owned(),
+            | NO_REMOTE_SHARD_AVAILABLE),
+        )) if across || sql => {
+            return (Severity::Wait, format!("{NO_CONNECTION}: {} on {member}", server_error(code)));
+        }
         ReadFailure::Lacks(SYNTAX_ERROR) if sql => {
             format!("sql is not one valid SELECT statement: {}", server_error(SYNTAX_ERROR))
         }

@@ -10,7 +10,7 @@ pub(super) mod prepare;
 pub(super) mod upkeep;
 
 use super::{BACKOFF_DOUBLINGS_MAX, End, Held, Input, Pass, Reply, Requeue, Then, Tick};
-use crate::admission::checks::Audit;
+use crate::admission::checks::{Audit, waits_for_connection};
 use crate::driver::examination::{Examination, Examined, Facts, Purpose, Stage, admission};
 use crate::driver::publication::in_set::guest;
 use crate::driver::publication::observe::torn_reads::Confirming;
@@ -23,6 +23,8 @@ use first_look::FirstLook;
 
 /// Up to 9 minutes. Nothing tells the operator that an author has corrected the table, which most do soon or never.
 const BLOCKED_DOUBLINGS_MAX: u32 = 11;
+/// How long a check waits for a connection between servers before it blocks. A server remembers the old address of a restarted pod.
+const CONNECTION_GRACE_MS: u64 = 5 * 60_000;
 /// The end of the queries and a new approval both start a pass, so polling is only for a candidate that changes.
 const POLL_MS_MIN: u64 = 2_000;
 /// A rebuild starts a pass of its publication whenever it gets further, so polling is only for tables that change.
@@ -162,8 +164,12 @@ fn refused_by_history(pass: &Pass, mut findings: Vec<Finding>) -> Then {
 }
 
 fn wait_for_checks(pass: &mut Pass, findings: Vec<Finding>, tick: &Tick) -> Then {
-    pass.memory.trouble_since = None;
-    let blocked = findings.iter().any(|finding| finding.severity == Severity::Block);
+    let now_ms = tick.now.boot_ms;
+    let since =
+        findings.iter().any(waits_for_connection).then(|| pass.memory.trouble_since.unwrap_or(now_ms));
+    pass.memory.trouble_since = since;
+    let is_overdue = since.is_some_and(|since| now_ms.saturating_sub(since) > CONNECTION_GRACE_MS);
+    let blocked = is_overdue || findings.iter().any(|finding| finding.severity == Severity::Block);
     let (end, doublings) =
         if blocked { (End::Stalled, BLOCKED_DOUBLINGS_MAX) } else { (End::Waiting, BACKOFF_DOUBLINGS_MAX) };
     if findings.iter().any(|finding| finding.code == ErrorCode::ChecksRunning) {
