@@ -61,6 +61,10 @@ async fn build(s: &Stage, n: u64, shards: &[&[usize]]) -> Result<Publication> {
 
 async fn is_live(s: &Stage, publication: &Publication, n: u64, shards: &[&[usize]]) -> Result<()> {
     s.env.wait_outcome(SPACE, &publication.name, "Succeeded", SOON).await?;
+    has_generation(s, n, shards).await
+}
+
+async fn has_generation(s: &Stage, n: u64, shards: &[&[usize]]) -> Result<()> {
     for (shard, members) in shards.iter().enumerate() {
         for member in *members {
             let found = s
@@ -240,12 +244,19 @@ async fn after_the_load(s: &mut Stage) -> Result<()> {
     build(s, 3, &[&[0]]).await?;
     s.env.cluster.list_all_but(&[2]).await?;
     desk.run(s, &["--candidate", "orders__pub_3", "--rows", "3", "--timeout", "3m"], 0, "Succeeded").await?;
-    expect("rows with a new replica", &s.env.cluster.counts(&s.database, "orders").await?, &vec![3, 3, 0])?;
+    has_generation(s, 3, &[&[0, 1]]).await?;
 
     build(s, 4, &[&[0, 1]]).await?;
+    build(s, 5, &[&[0, 1]]).await?;
     s.env.cluster.list_all_but(&[]).await?;
     desk.run(s, &["--candidate", "orders__pub_4", "--rows", "4"], 0, "Succeeded").await?;
     expect("rows with a new shard", &s.env.cluster.counts(&s.database, "orders").await?, &vec![4, 4, 0])?;
+
+    // The sharding key now puts some of the loaded rows on the new shard.
+    s.env.cluster.create_distributed(&s.database, "orders_all", "orders", "id").await?;
+    let by_key = ["--candidate", "orders__pub_5", "--rows", "5", "--distribute-by", "orders_all"];
+    desk.run(s, &by_key, 4, "distributeBy: 2 of 5 rows").await?;
+    has_generation(s, 4, &[&[0, 1]]).await?;
 
     desk.run(s, &["--candidate", "orders__pub_misspelt", "--rows", "1"], 4, "CANDIDATE_INVALID").await?;
     Ok(())
