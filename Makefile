@@ -1,6 +1,8 @@
-# Two commands do all: `make demo` and `make test`. Both build what they need into .tools/ (git-ignored).
+# Two commands do all: `make demo` and `make test`. Both install what they need into .tools/ (git-ignored).
 SHELL := /bin/bash
 export CARGO_TERM_COLOR ?= auto
+# A missing program or an unreachable registry is named before anything is built, also with `make -j`.
+.NOTPARALLEL:
 
 .PHONY: help demo test test-share test-full acceptance e2e-binary e2e-kind e2e-pods node node-down chaos soak mutants lint rules crds chart tools build image bench clean-tools
 
@@ -8,7 +10,7 @@ help:
 	@printf '%s\n' \
 	  'make demo        a publication end to end on real ClickHouse servers; BACKEND=pods runs it in pods' \
 	  'make demo KEEP=1 empty servers that keep running, for the examples of the guides; SHARDS=2 makes them two shards' \
-	  'make test        lint, the pure tests, the demo and the main cases on real servers (AREA=rebuild runs all cases of an area, ONLY="lint model" some suites)' \
+	  'make test        the unit tests, the small model, the demo and the main cases on real servers (AREA=rebuild runs all cases of an area, ONLY="operator model" some suites)' \
 	  'make test-share  the turn of the other tests that CI adds for this commit (TURN=0 is the upgrade from the last release, TURN=2 the newest engine)' \
 	  'make test-full   every suite at full size, with acceptance on both server lines, plus planted bugs, mutants, the image, the upgrade, Airflow and dlt (PART=model runs one part)' \
 	  'make acceptance  every scenario and field case on both server lines; writes target/acceptance-report.json' \
@@ -21,11 +23,11 @@ help:
 	  'make mutants     which changes of the protocol crate no test notices (ONLY="authority/mod.rs" tries one file)' \
 	  'make image       the static binary in an image of its own, IMAGE=name:tag (docs/operations/deployment.md)' \
 	  'make bench       what a publication costs, against the same SQL by hand, and what 10,000 finished ones cost (docs/internals/benchmarks.md)' \
-	  'make lint        rustfmt, clippy, cargo-deny, ruff, mypy, shellcheck, generated files' \
+	  'make lint        rustfmt, clippy, cargo-deny, ruff, mypy, shellcheck, generated files, and the Rust API against each release' \
 	  'make rules       which test proves which rule of the protocol and which case from the field' \
 	  'make crds        regenerate crds/, the copies in the chart, and docs/reference/api.md' \
 	  'make chart       regenerate config/ and what the chart renders in its tests' \
-	  'make tools       build the tools only'
+	  'make tools       install what the demo needs, and no more'
 
 tools:
 	@tools/setup demo
@@ -48,13 +50,11 @@ demo: tools build
 	esac
 
 test:
-	@tools/setup test
-	@env -u E2E_FULL tools/test $(ONLY)
+	@env -u E2E_FULL tools/test --setup $(ONLY)
 	@$(if $(ONLY)$(AREA),,tools/check-suites target/suites.ran tools/suites.expected)
 
 test-share:
-	@tools/setup test
-	@env -u E2E_FULL tools/test build share
+	@env -u E2E_FULL tools/test --setup build share
 
 test-full:
 	@tools/setup all
@@ -92,7 +92,7 @@ chaos: tools build
 # The first that fails ends it; each can be run alone (docs/internals/verification.md).
 soak: tools build
 	MODEL=soak cargo test --locked --profile model -p publication-protocol --lib model::tests -- --nocapture
-	SEEDS=$(or $(SEEDS),200000) cargo test --locked --profile model -p publication-protocol --test simulation -- --nocapture
+	SEEDS=$(or $(SEEDS),200000) cargo test --locked --profile model -p publication-protocol --test simulation -- --nocapture --skip crash::
 	DIFFERENTIAL_SEEDS=$(or $(DIFFERENTIAL_SEEDS),1..401) cargo test --locked -p publication-e2e --test acceptance -- publish_matches_plain_sql
 	REBUILD_SEEDS=$(or $(REBUILD_SEEDS),1..201) cargo test --locked -p publication-e2e --test acceptance -- rebuild_matches_the_model
 	CHAOS_SEEDS=$(or $(CHAOS_SEEDS),1..41) cargo test --locked -p publication-e2e --test chaos
@@ -107,9 +107,9 @@ mutants:
 	@tools/setup mutants
 	@tools/mutants $(ONLY)
 
+# With APPEND=1, target/suites.ran keeps the results of the run before.
 lint:
-	@tools/setup lint
-	@tools/test lint
+	@env -u AREA tools/test --setup $(if $(APPEND),--append) lint semver
 
 rules:
 	@tools/rules

@@ -18,12 +18,7 @@ jobs:
         clickhouse: ["24.8", "25.8", "26.3", "26.8"]
     steps:
       - uses: actions/checkout@v4
-      # docker, kind, rustup and Python are on the runner. Go builds etcd, for the acceptance cases' own API server.
-      - uses: actions/setup-go@v5
-        with: {go-version: "1.26", cache: false}
-      # With micromamba, tools/setup downloads that API server instead of compiling Kubernetes.
-      - uses: mamba-org/setup-micromamba@v2
-        with: {init-shell: none}
+      # docker, kind, rustup and Python are on the runner.
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - name: Choose the servers
         run: |

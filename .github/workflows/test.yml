@@ -1,4 +1,4 @@
-# `make test` and a rotating share of the other tests, on every pull request and before a release. The workflow has not yet been run on GitHub.
+# `make test`, `make lint` and a rotating share of the other tests, on every pull request and before a release. The workflow has not yet been run on GitHub.
 name: test
 on:
   pull_request: {}
@@ -21,21 +21,18 @@ jobs:
       - uses: actions/checkout@v4
         # The suites semver and upgrade read the releases from the history, and its length chooses the turn.
         with: {persist-credentials: false, fetch-depth: 0}
-      # rustup, Python and Java are on the runner.
+      # rustup and Python are on the runner.
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
       - uses: actions/setup-go@v5
         with: {go-version: "1.26", cache: false}
-      # With micromamba, tools/setup downloads Kubernetes and cargo-deny instead of compiling them.
-      - uses: mamba-org/setup-micromamba@v2
-        with: {init-shell: none}
       - uses: actions/cache@v4
         with:
           path: |
             ~/.cache/publication-operator
             ~/.cargo/registry
-          key: test-${{ hashFiles('Cargo.lock', 'tools/setup', 'tools/**/go.sum', 'tools/requirements-*.txt') }}
+          key: test-${{ hashFiles('Cargo.lock', 'tools/setup', 'tools/**/go.sum', 'tools/requirements-*.txt', 'tools/*.sha256') }}
           restore-keys: test-
-      # tools/setup unpacks ZooKeeper and promtool from the distribution's packages.
+      # tools/setup unpacks promtool from the distribution's packages.
       - run: sudo apt-get update
       - run: mkdir -p ~/.cache/publication-operator && .ci/run
       - uses: actions/upload-artifact@v4

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
 rules:
   - apiGroups: [clickhouse.dpone.dev]
     resources: [publicationclusters, clusterpublications, publicationverdicts, publicationapprovals, publicationsets]
@@ -69,7 +69,7 @@ metadata:
   labels:
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -87,7 +87,7 @@ metadata:
   labels:
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -106,7 +106,7 @@ metadata:
   labels:
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role

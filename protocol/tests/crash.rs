@@ -1,10 +1,12 @@
 //! Every port call of a pass can lose its answer or kill the worker, before or after its effect. Afterwards new
 //! passes run until nothing more is to come. Judged from the world: at most one publication, no drop before all
 //! serve the new generation, and an end that is either COMPLETED or has a class and a code.
-#![allow(clippy::panic)]
 
-mod support;
-
+use crate::support::build::{NEW, OLD, TARGET};
+use crate::support::ports::Worker;
+use crate::support::proof::{number, on_every_core, write};
+use crate::support::run::{begin, poll, until_quiet, until_quiet_with};
+use crate::support::world::{Execution, Fault, World};
 use publication_protocol::classify::Classification;
 use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::Memory;
@@ -13,11 +15,6 @@ use publication_protocol::intent::Intent;
 use publication_protocol::limits::Deadlines;
 use publication_protocol::phase::Phase;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use support::build::{NEW, OLD, TARGET};
-use support::ports::Worker;
-use support::proof::{number, on_every_core, write};
-use support::run::{begin, poll, until_quiet, until_quiet_with};
-use support::world::{Execution, Fault, World};
 
 /// With a short statement timeout: the visibility wait is then 46 s, which saves passes of virtual time.
 fn intent() -> Intent {
@@ -136,8 +133,8 @@ fn a_crash_between_the_dispatching_cas_and_the_send_leaves_outcome_unknown() {
     let waited = world.lock().now.boot_ms - started;
     assert!(waited > intent().deadlines.visibility_wait_ms(), "D-5: only after the wait ({waited})");
     // The slot fences: another operation gets nothing.
-    let other = support::build::intent_of("uid-2", support::build::names());
-    let refused = support::run::one(&world, &other, Default::default()).expect("no crash");
+    let other = crate::support::build::intent_of("uid-2", crate::support::build::names());
+    let refused = crate::support::run::one(&world, &other, Default::default()).expect("no crash");
     assert_eq!(refused.findings[0].code, ErrorCode::AuthorityConflict);
 }
 
@@ -249,8 +246,8 @@ fn awaits_hold() -> u64 {
 // proves: J-1, J-2, C-7
 #[test]
 fn a_verdict_is_stored_once_wherever_it_is_cut() {
+    use crate::support::verdicts::{make_private, serve, until_send, verdict};
     use publication_protocol::verdict::Decision;
-    use support::verdicts::{make_private, serve, until_send, verdict};
     let stuck = || {
         let world = World::new(2, true);
         until_send(&world, &support::build::intent(), 1);

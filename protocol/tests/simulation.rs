@@ -3,6 +3,7 @@
 //! `SEED=n` replays one with its log; `SEEDS=n` sets how many run (a few by default, 2,000 in `make test AREA=simulation`).
 #![allow(clippy::unwrap_used, clippy::panic)]
 
+mod crash;
 mod placing;
 mod rebuilding;
 mod sim;

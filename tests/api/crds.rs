@@ -25,7 +25,7 @@ fn compare(dir: &Path, besides: &[&str]) {
         assert!(
             found == file.content,
             "{relative}/{} differs from the types in src/api: run `cargo run -- crds --out {relative}` \
-             (or UPDATE_CRDS=1 cargo test -p publication-operator --test api_crds)",
+             (or UPDATE_CRDS=1 cargo test --test surface api::crds)",
             file.name
         );
     }

@@ -2,12 +2,12 @@
 #![allow(clippy::panic, clippy::unwrap_used)]
 
 use clap_complete::Shell;
-use publication_e2e::workdir::WorkDir;
 use publication_operator::cli::called::Called;
 use publication_operator::cli::completion::{candidates, script};
 use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
 use std::process::{Command, Output, Stdio};
+use tempfile::{TempDir, tempdir};
 
 const BINARY: &str = env!("CARGO_BIN_EXE_publication-operator");
 const PLUGIN: &str = "kubectl-publication";
@@ -15,9 +15,15 @@ fn commands() -> Vec<String> {
     Called::Operator.command().get_subcommands().map(|command| command.get_name().to_owned()).collect()
 }
 
+fn write(work: &TempDir, name: &str, text: impl AsRef<[u8]>) -> PathBuf {
+    let path = work.path().join(name);
+    std::fs::write(&path, text).unwrap();
+    path
+}
+
 /// A link to the binary, in a directory of its own.
-fn link(work: &WorkDir, name: &str) -> PathBuf {
-    let path = work.join(name);
+fn link(work: &TempDir, name: &str) -> PathBuf {
+    let path = work.path().join(name);
     if !path.exists() {
         std::os::unix::fs::symlink(BINARY, &path).unwrap();
     }
@@ -58,7 +64,7 @@ fn the_name_decides_and_a_path_before_it_does_not() {
 
 #[test]
 fn help_names_the_program_as_it_is_typed() {
-    let work = WorkDir::temporary("called").unwrap();
+    let work = tempdir().unwrap();
     let plugin = link(&work, PLUGIN);
     insta::assert_snapshot!("help_plugin", out(&run(&plugin, &["--help"])));
     for name in commands() {
@@ -78,7 +84,7 @@ fn help_names_the_program_as_it_is_typed() {
 
 #[test]
 fn a_wrong_command_line_ends_with_64_and_says_how_it_goes() {
-    let work = WorkDir::temporary("called").unwrap();
+    let work = tempdir().unwrap();
     let plugin = link(&work, PLUGIN);
     for args in [&["statsu", "a"][..], &["status"], &["status", "a", "--cluster", "c"], &["plan", "-f"]] {
         let output = run(&plugin, args);
@@ -100,7 +106,7 @@ fn a_namespace_is_no_limit_of_run() {
 
 #[test]
 fn commands_in_answers_are_written_as_they_are_typed() {
-    let work = WorkDir::temporary("called").unwrap();
+    let work = tempdir().unwrap();
     let plugin = link(&work, PLUGIN);
     let page = out(&run(&plugin, &["explain", "PARTIAL_TERMINAL"]));
     assert!(page.contains("\nkubectl publication status NAME -n NAMESPACE\n"), "{page}");
@@ -164,8 +170,8 @@ const KUBECONFIG: &str = r#"{"apiVersion": "v1", "kind": "Config", "current-cont
 
 #[test]
 fn a_kubeconfig_or_context_that_is_not_there_is_named() {
-    let work = WorkDir::temporary("called").unwrap();
-    let file = work.write("kubeconfig", KUBECONFIG).unwrap().display().to_string();
+    let work = tempdir().unwrap();
+    let file = write(&work, "kubeconfig", KUBECONFIG).display().to_string();
     let told = |args: &[&str]| {
         let output = run(BINARY, args);
         assert_eq!(output.status.code(), Some(3), "{args:?}: {}", err(&output));
@@ -181,7 +187,7 @@ fn a_kubeconfig_or_context_that_is_not_there_is_named() {
             told(&["--context", "", "--kubeconfig", ""].iter().chain(command).copied().collect::<Vec<_>>());
         assert!(said.contains("cannot load the kubeconfig"), "{said}");
         // A broken one is no reason to go on to the cluster whose pod this may be.
-        let broken = work.write("broken", "clusters: {").unwrap();
+        let broken = write(&work, "broken", "clusters: {");
         let output = self::command(BINARY, command).env("KUBECONFIG", broken).output().unwrap();
         let said = err(&output) + &out(&output);
         assert!(output.status.code() == Some(3) && !said.contains("in-cluster"), "{said}");
@@ -190,8 +196,8 @@ fn a_kubeconfig_or_context_that_is_not_there_is_named() {
 
 #[test]
 fn why_nobody_answers_is_said() {
-    let work = WorkDir::temporary("called").unwrap();
-    let file = work.write("kubeconfig", KUBECONFIG).unwrap();
+    let work = tempdir().unwrap();
+    let file = write(&work, "kubeconfig", KUBECONFIG);
     for args in [&["status", "a"][..], &["receipt", "a"], &["doctor", "--cluster", "a"]] {
         let output = command(BINARY, args).env("KUBECONFIG", &file).output().unwrap();
         let said = err(&output) + &out(&output);
@@ -221,7 +227,7 @@ fn what_is_no_terminal_gets_no_colour() {
 
 #[test]
 fn every_shell_gets_a_script_for_the_name_that_is_typed() {
-    let work = WorkDir::temporary("called").unwrap();
+    let work = tempdir().unwrap();
     let plugin = link(&work, PLUGIN);
     for shell in ["bash", "zsh", "fish", "elvish", "powershell"] {
         let output = run(BINARY, &["completion", shell]);
@@ -235,9 +241,9 @@ fn every_shell_gets_a_script_for_the_name_that_is_typed() {
 /// What bash itself makes of its script.
 #[test]
 fn bash_completes_commands_and_their_options() {
-    let work = WorkDir::temporary("called").unwrap();
+    let work = tempdir().unwrap();
     let told = |called: Called, words: &[&str]| {
-        let script = work.write("completion.bash", script(Shell::Bash, called)).unwrap();
+        let script = write(&work, "completion.bash", script(Shell::Bash, called));
         let ask = r#"source "$1"; shift
             COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1))
             bound=$(complete -p "$1"); bound=${bound##*-F }; ${bound%% *} "$1" "${@: -1}" "${@: -2:1}"
@@ -288,7 +294,7 @@ fn kubectl_is_told_how_words_go_on() {
     ] {
         assert_eq!(offered(line), (wanted.to_owned(), files), "{line:?}");
     }
-    let work = WorkDir::temporary("called").unwrap();
+    let work = tempdir().unwrap();
     let asked = run(link(&work, "kubectl_complete-publication"), &["status", "--wa"]);
     let shown = "--watch\tWatch until the outcome is Succeeded or Failed, or a TablePlacement is in place. Blocked is not final, so the watch continues\n:4\n";
     assert_eq!((out(&asked).as_str(), asked.status.code()), (shown, Some(0)));

@@ -1,6 +1,5 @@
 //! Manifests and Kubernetes names as people save and type them. Without a cluster, a plan that was read ends with 3.
 
-use publication_e2e::workdir::WorkDir;
 use serde_json::{Value, json};
 use std::process::Command;
 
@@ -15,8 +14,8 @@ fn run(args: &[&str]) -> (Option<i32>, String) {
 }
 
 fn plan(bytes: impl AsRef<[u8]>) -> (Option<i32>, Value) {
-    let work = WorkDir::temporary("manifests").unwrap();
-    let file = work.join("manifest");
+    let work = tempfile::tempdir().unwrap();
+    let file = work.path().join("manifest");
     std::fs::write(&file, bytes).unwrap();
     let (code, said) = run(&["plan", "-o", "json", "-f", file.to_str().unwrap()]);
     (code, serde_json::from_str(&said).unwrap_or(said.into()))

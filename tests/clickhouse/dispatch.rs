@@ -1,11 +1,6 @@
 //! D-2, C-12: a dispatch permit is spent right before the first byte, on its own statement, or given back.
 
-#![allow(clippy::unwrap_used, clippy::panic)]
-
-#[path = "support.rs"]
-mod clickhouse_support;
-
-use clickhouse_support::{Script, Server, answer, connection, intent, server_uuid};
+use super::support::{Script, Server, answer, connection, intent, server_uuid};
 use publication_operator::clickhouse::{Clock, DistributedDdl};
 use publication_protocol::authority::{DispatchPermit, Mutation, MutationAnswer, MutationOutcome, Now};
 use publication_protocol::driver::{Call, Driver, Input, Memory, Tick};

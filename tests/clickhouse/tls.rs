@@ -1,11 +1,6 @@
 //! TLS: own authority, client certificate, and failures that are known to have sent nothing.
 
-#![allow(clippy::unwrap_used)]
-
-#[path = "support.rs"]
-mod clickhouse_support;
-
-use clickhouse_support::{PASSWORD, Script, Server, USER, answer, raw_row, server_uuid, spec};
+use super::support::{PASSWORD, Script, Server, USER, answer, raw_row, server_uuid, spec};
 use publication_operator::clickhouse::{
     Authority, BootstrapOutcome, ClientCertificate, Connection, ConnectionError, ConnectionSpec,
     DistributedDdl, TlsError, TlsMaterial,

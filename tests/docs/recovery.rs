@@ -153,7 +153,7 @@ fn stops(rows: &[[String; 3]]) -> BTreeSet<String> {
 fn tests_of_stops() -> BTreeMap<String, Vec<String>> {
     let mut found: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for folder in ["protocol/tests", "e2e/tests/acceptance"] {
-        for path in publication_e2e::paths::rust_files(folder).unwrap() {
+        for path in crate::checkout::rust_files(folder) {
             let text = std::fs::read_to_string(&path).unwrap();
             for (stop, test) in named(&text) {
                 found.entry(stop).or_default().push(format!("{}: {test}", path.display()));

@@ -2,15 +2,11 @@
 //! what a line names is there.
 #![allow(clippy::panic, clippy::unwrap_used)]
 
+use crate::checkout::{root, rust_files};
 use publication_operator::cli::rules::{all, find};
 use publication_operator::cli::{explain::explain, pages};
 use publication_protocol::code::ErrorCode;
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
-
-fn root() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-}
 
 fn ids() -> BTreeSet<&'static str> {
     all().iter().map(|rule| rule.id).collect()
@@ -48,17 +44,6 @@ fn every_rule_of_the_protocol_has_one_line() {
     assert_eq!(all().len(), wanted.len(), "one line each");
 }
 
-fn sources(folder: &Path, found: &mut Vec<PathBuf>) {
-    for entry in std::fs::read_dir(folder).unwrap() {
-        let path = entry.unwrap().path();
-        if path.is_dir() {
-            sources(&path, found);
-        } else if path.extension().is_some_and(|e| e == "rs") {
-            found.push(path);
-        }
-    }
-}
-
 /// String literals that are a rule's id: `"B-7"`.
 fn cited(text: &str) -> Vec<&str> {
     let is_id = |part: &&str| {
@@ -73,10 +58,8 @@ fn cited(text: &str) -> Vec<&str> {
 
 #[test]
 fn every_rule_that_a_finding_cites_has_a_line() {
-    let (ids, mut files, mut seen) = (ids(), Vec::new(), BTreeSet::new());
-    sources(&root().join("src"), &mut files);
-    sources(&root().join("protocol/src"), &mut files);
-    for path in files {
+    let (ids, mut seen) = (ids(), BTreeSet::new());
+    for path in ["src", "protocol/src"].into_iter().flat_map(rust_files) {
         let text = std::fs::read_to_string(&path).unwrap();
         for id in cited(&text) {
             assert!(ids.contains(id), "{}: {id} has no line in docs/reference/rules.md", path.display());

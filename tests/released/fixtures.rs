@@ -1,6 +1,6 @@
 //! Reads `tests/fixtures`, here and in `e2e/tests/live/released`.
 
-use publication_e2e::paths;
+use super::root;
 use serde_json::Value;
 
 pub const FIRST: &str = "0.1.0";
@@ -14,7 +14,7 @@ pub fn fixture(name: &str) -> String {
 }
 
 fn fixture_of(release: &str, name: &str) -> String {
-    let path = paths::root().join("tests/fixtures").join(release).join(name);
+    let path = root().join("tests/fixtures").join(release).join(name);
     std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 

@@ -35,7 +35,7 @@ MODEL = Selection("lib", ("model::",))
 # Cheapest first.
 LAYERS = [Selection("lib", ("--skip", "model::")), Selection("rules"), MODEL]
 # Built and run only with --every-layer: no bug needs it.
-CRASH_POINTS = Selection("crash")
+CRASH_POINTS = Selection("simulation", ("crash::",))
 
 
 class Tests:

@@ -11,9 +11,9 @@ from pathlib import Path
 from kube import ROOT
 
 COPIED = ["Makefile", "Cargo.toml", "charts/publication-operator/Chart.yaml"]
-COPIED += [f"tools/{name}" for name in ("setup", "e2e-pods", "go.mod", "go.sum", "requirements-kubectl.txt")]
+COPIED += [f"tools/{name}" for name in ("setup", "e2e-pods", "conda.sha256", "requirements-rattler.txt")]
 # The only real programs on the PATH. Java, apt-get and the machine's own Docker and kind are not among them.
-REAL = "bash cat chmod cp cut dirname find flock grep head ln make mkdir mv readlink rm sed sha256sum sort uname"
+REAL = "bash cat chmod cp cut dirname find flock grep head ln make mkdir mv readlink rm sed sha256sum sort uname xargs"
 CONTROL_PLANE = ["etcd", "kube-apiserver", "kube-controller-manager"]
 
 # Each stand-in is the body of a shell script. `option NAME "$@"` prints the argument after NAME.
@@ -25,13 +25,10 @@ STAND_INS = {
     "cc": "",
     "docker": "",
     "cargo": 'root=$(option --root "$@"); mkdir -p "$root/bin"; : >"$root/bin/cargo-auditable"',
-    "go": 'if [ "$1" = env ]; then echo go1.26.0; else : >"$(option -o "$@")"; fi',
-    "micromamba": """bin=$(option --prefix "$@")/bin; mkdir -p "$bin"
-        for name in kube-apiserver kube-controller-manager; do : >"$bin/$name"; chmod +x "$bin/$name"; done""",
-    # pip downloads nothing, and the script that unpacks the wheel gets the stand-in for kubectl.
+    # pip downloads nothing, and each program of conda-forge is the stand-in for kubectl.
     "python3": f"""case $1 in
-        -m) ;;
-        -) cp "$KUBECTL" "$2/kubectl"; cp "$KUBECTL" "$2/helm" ;;
+        -m) [ "$3" != install ] || mkdir -p "$(option --target "$@")" ;;
+        -B) mkdir -p "$3/bin"; for name in kubectl helm {" ".join(CONTROL_PLANE)}; do cp "$KUBECTL" "$3/bin/$name"; done ;;
         *) exec "{sys.executable}" "$@" ;;
         esac""",
     # Like kind, it deletes a cluster that fails to start unless it has --retain, and has logs only of one that exists.
@@ -95,29 +92,26 @@ class MakeKind(unittest.TestCase):
         self.assertTrue((self.root / "target/kind/logs/kubelet.log").exists(), self.output)
         self.assertFalse(self.cluster.exists())
 
-    def test_it_needs_no_java_and_installs_only_what_it_uses(self) -> None:
+    def test_it_needs_no_java_or_go_and_installs_only_what_it_uses(self) -> None:
         self.make()
         self.assertTrue(self.calls("kind create"), self.output)
         installed = sorted(path.name for path in (self.root / ".tools/bin").iterdir())
         self.assertEqual(installed, sorted([*CONTROL_PLANE, "cargo-auditable", "helm", "kubectl"]))
-        self.assertEqual([call.split()[-1] for call in self.calls("go build")], ["go.etcd.io/etcd/server/v3"])
         self.assertEqual([call.split()[-1] for call in self.calls("cargo")], ["cargo-auditable"])
 
-    def test_it_needs_no_go_when_the_control_plane_is_given(self) -> None:
+    def test_it_takes_the_control_plane_that_is_given(self) -> None:
         assets = self.root / "assets"
         assets.mkdir()
         for name in CONTROL_PLANE:
             write_program(assets / name, "")
-        for name in ("go", "micromamba"):
-            (self.bin / name).unlink()
         self.make(KUBEBUILDER_ASSETS=str(assets))
+        self.assertEqual((self.root / ".tools/bin/etcd").readlink(), assets / "etcd")
         self.assertTrue(self.calls("kind create"), self.output)
 
     def test_what_is_missing_is_named_before_anything_is_built(self) -> None:
-        for name in ("go", "kind"):
-            (self.bin / name).unlink()
+        (self.bin / "kind").unlink()
         write_program(self.bin / "docker", "exit 1")
-        said = self.make()
+        said = self.make(KUBERNETES_FROM="go")
         for missing in ("go:", "kind:", "a Docker engine"):
             self.assertIn(f"missing {missing}", said)
         self.assertEqual(said.count("missing "), 3, said)

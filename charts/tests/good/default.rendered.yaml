@@ -6,10 +6,10 @@ metadata:
   name: publication-operator
   namespace: "publication-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 automountServiceAccountToken: false
 
@@ -21,10 +21,10 @@ kind: ClusterRole
 metadata:
   name: publication-viewer
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
@@ -34,7 +34,6 @@ rules:
   - apiGroups: [clickhouse.dpone.dev]
     resources: [tableplacements, tablerebuilds]
     verbs: [get, list, watch]
-
 ---
 # Source: publication-operator/templates/personas.yaml
 # Bind it in the namespaces that publish. Only a TableRebuild has spec fields that can change.
@@ -43,10 +42,10 @@ kind: ClusterRole
 metadata:
   name: publication-author
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
@@ -56,7 +55,6 @@ rules:
   - apiGroups: [clickhouse.dpone.dev]
     resources: [tablerebuilds]
     verbs: [create, delete, get, list, patch, watch]
-
 ---
 # Source: publication-operator/templates/personas.yaml
 # Bind it in the namespaces of PublicationClusters.
@@ -65,10 +63,10 @@ kind: ClusterRole
 metadata:
   name: publication-platform
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
@@ -78,7 +76,6 @@ rules:
   - apiGroups: [clickhouse.dpone.dev]
     resources: [clusterpublications, publicationverdicts, publicationapprovals, publicationsets, tablerebuilds]
     verbs: [get, list, watch]
-
 ---
 # Source: publication-operator/templates/personas.yaml
 # A verdict ends a fail-closed publication: give it to few, in the namespaces of PublicationClusters. So it is part of no
@@ -88,10 +85,10 @@ kind: ClusterRole
 metadata:
   name: publication-verdict
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
@@ -100,7 +97,6 @@ rules:
   - apiGroups: [clickhouse.dpone.dev]
     resources: [publicationclusters, tableplacements]
     verbs: [get, list, watch]
-
 ---
 # Source: publication-operator/templates/personas.yaml
 # Bind it in the namespaces that publish. It is part of no other role, so that authors cannot approve their own tables.
@@ -109,10 +105,10 @@ kind: ClusterRole
 metadata:
   name: publication-approver
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
@@ -129,10 +125,10 @@ kind: ClusterRole
 metadata:
   name: publication-operator
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
@@ -188,7 +184,6 @@ rules:
   - apiGroups: [""]
     resources: [configmaps]
     verbs: [create, patch, delete]
-
 ---
 # Source: publication-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -196,10 +191,10 @@ kind: ClusterRoleBinding
 metadata:
   name: publication-operator
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -209,7 +204,6 @@ subjects:
   - kind: ServiceAccount
     name: publication-operator
     namespace: "publication-system"
-
 ---
 # Source: publication-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -218,10 +212,10 @@ metadata:
   name: publication-operator-leader-election
   namespace: "publication-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [coordination.k8s.io]
@@ -232,7 +226,6 @@ rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [create]
-
 ---
 # Source: publication-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -241,10 +234,10 @@ metadata:
   name: publication-operator-leader-election
   namespace: "publication-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -263,10 +256,10 @@ metadata:
   name: publication-operator
   namespace: "publication-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 spec:
   replicas: 2
@@ -282,8 +275,8 @@ spec:
         app.kubernetes.io/instance: publication-operator
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: publication-operator
-        app.kubernetes.io/version: 0.1.5
-        helm.sh/chart: publication-operator-0.1.5
+        app.kubernetes.io/version: 0.1.6
+        helm.sh/chart: publication-operator-0.1.6
         istio.io/dataplane-mode: none
         kuma.io/sidecar-injection: disabled
         sidecar.istio.io/inject: "false"
@@ -312,7 +305,7 @@ spec:
               app.kubernetes.io/instance: "publication-operator"
       containers:
         - name: operator
-          image: "publication-operator:0.1.5"
+          image: "publication-operator:0.1.6"
           imagePullPolicy: IfNotPresent
           args: [run, --listen, "[::]:8080"]
           env:
@@ -373,10 +366,10 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: publication-operator-receipts
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 spec:
   failurePolicy: Fail
@@ -393,7 +386,6 @@ spec:
     - expression: request.name.matches("^publication-receipts?-[0-9a-f]+$")
       message: the operator writes no ConfigMaps but receipts, called publication-receipt-… or publication-receipts-…
       reason: Forbidden
-
 ---
 # Source: publication-operator/templates/receiptspolicy.yaml
 apiVersion: admissionregistration.k8s.io/v1
@@ -401,17 +393,17 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: publication-operator-receipts
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 spec:
   policyName: publication-operator-receipts
   validationActions: [Deny]
 
 ---
-# publication-operator 0.1.5 is installed in namespace publication-system. Next steps:
+# publication-operator 0.1.6 is installed in namespace publication-system. Next steps:
 #
 # 1. Wait for the operator to start.
 #

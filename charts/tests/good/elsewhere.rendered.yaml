@@ -6,10 +6,10 @@ metadata:
   name: publication-operator
   namespace: "publication-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 spec:
   podSelector:
@@ -49,10 +49,10 @@ metadata:
   name: publication-operator
   namespace: "publication-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 automountServiceAccountToken: false
 
@@ -64,10 +64,10 @@ kind: ClusterRole
 metadata:
   name: publication-viewer
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
@@ -76,7 +76,6 @@ rules:
   - apiGroups: [clickhouse.dpone.dev]
     resources: [tableplacements, tablerebuilds]
     verbs: [get, list, watch]
-
 ---
 # Source: publication-operator/templates/personas.yaml
 # Bind it in the namespaces that publish. Only a TableRebuild has spec fields that can change.
@@ -85,10 +84,10 @@ kind: ClusterRole
 metadata:
   name: publication-author
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
@@ -97,7 +96,6 @@ rules:
   - apiGroups: [clickhouse.dpone.dev]
     resources: [tablerebuilds]
     verbs: [create, delete, get, list, patch, watch]
-
 ---
 # Source: publication-operator/templates/personas.yaml
 # Bind it in the namespaces of PublicationClusters.
@@ -106,10 +104,10 @@ kind: ClusterRole
 metadata:
   name: publication-platform
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
@@ -118,7 +116,6 @@ rules:
   - apiGroups: [clickhouse.dpone.dev]
     resources: [clusterpublications, publicationverdicts, publicationapprovals, publicationsets, tablerebuilds]
     verbs: [get, list, watch]
-
 ---
 # Source: publication-operator/templates/personas.yaml
 # A verdict ends a fail-closed publication: give it to few, in the namespaces of PublicationClusters. So it is part of no
@@ -128,10 +125,10 @@ kind: ClusterRole
 metadata:
   name: publication-verdict
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
@@ -140,7 +137,6 @@ rules:
   - apiGroups: [clickhouse.dpone.dev]
     resources: [publicationclusters, tableplacements]
     verbs: [get, list, watch]
-
 ---
 # Source: publication-operator/templates/personas.yaml
 # Bind it in the namespaces that publish. It is part of no other role, so that authors cannot approve their own tables.
@@ -149,10 +145,10 @@ kind: ClusterRole
 metadata:
   name: publication-approver
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
@@ -170,10 +166,10 @@ metadata:
   name: publication-operator
   namespace: "publication-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 spec:
   replicas: 1
@@ -192,8 +188,8 @@ spec:
         app.kubernetes.io/instance: publication-operator
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: publication-operator
-        app.kubernetes.io/version: 0.1.5
-        helm.sh/chart: publication-operator-0.1.5
+        app.kubernetes.io/version: 0.1.6
+        helm.sh/chart: publication-operator-0.1.6
         istio.io/dataplane-mode: none
         kuma.io/sidecar-injection: disabled
         sidecar.istio.io/inject: "false"
@@ -213,7 +209,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: "publication-operator:0.1.5"
+          image: "publication-operator:0.1.6"
           imagePullPolicy: IfNotPresent
           args: [run, --listen, "[::]:8080"]
           env:
@@ -270,8 +266,8 @@ metadata:
     app.kubernetes.io/instance: publication-operator
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: publication-operator
-    app.kubernetes.io/version: 0.1.5
-    helm.sh/chart: publication-operator-0.1.5
+    app.kubernetes.io/version: 0.1.6
+    helm.sh/chart: publication-operator-0.1.6
 spec:
   groups:
     - name: publication-operator
@@ -402,10 +398,10 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: publication-operator-receipts
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 spec:
   failurePolicy: Fail
@@ -422,7 +418,6 @@ spec:
     - expression: request.name.matches("^publication-receipts?-[0-9a-f]+$")
       message: the operator writes no ConfigMaps but receipts, called publication-receipt-… or publication-receipts-…
       reason: Forbidden
-
 ---
 # Source: publication-operator/templates/receiptspolicy.yaml
 apiVersion: admissionregistration.k8s.io/v1
@@ -430,17 +425,17 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: publication-operator-receipts
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 spec:
   policyName: publication-operator-receipts
   validationActions: [Deny]
 
 ---
-# publication-operator 0.1.5 is installed in namespace publication-system. Next steps:
+# publication-operator 0.1.6 is installed in namespace publication-system. Next steps:
 #
 # 1. Wait for the operator to start.
 #

@@ -6,10 +6,10 @@ metadata:
   name: publication-operator
   namespace: "publication-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 spec:
   podSelector:
@@ -67,10 +67,10 @@ metadata:
   name: publication-operator
   namespace: "publication-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 spec:
   maxUnavailable: 1
@@ -89,10 +89,10 @@ metadata:
   name: publication-operator
   namespace: "publication-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 automountServiceAccountToken: false
 
@@ -107,9 +107,9 @@ metadata:
     app.kubernetes.io/instance: publication-operator
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: publication-operator
-    app.kubernetes.io/version: 0.1.5
+    app.kubernetes.io/version: 0.1.6
     grafana_dashboard: "1"
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     team: data
   annotations:
     grafana_folder: ClickHouse
@@ -640,10 +640,10 @@ kind: ClusterRole
 metadata:
   name: publication-viewer
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
@@ -653,7 +653,6 @@ rules:
   - apiGroups: [clickhouse.dpone.dev]
     resources: [tableplacements, tablerebuilds]
     verbs: [get, list, watch]
-
 ---
 # Source: publication-operator/templates/personas.yaml
 # Bind it in the namespaces that publish. Only a TableRebuild has spec fields that can change.
@@ -662,10 +661,10 @@ kind: ClusterRole
 metadata:
   name: publication-author
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
@@ -675,7 +674,6 @@ rules:
   - apiGroups: [clickhouse.dpone.dev]
     resources: [tablerebuilds]
     verbs: [create, delete, get, list, patch, watch]
-
 ---
 # Source: publication-operator/templates/personas.yaml
 # Bind it in the namespaces of PublicationClusters.
@@ -684,10 +682,10 @@ kind: ClusterRole
 metadata:
   name: publication-platform
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
@@ -697,7 +695,6 @@ rules:
   - apiGroups: [clickhouse.dpone.dev]
     resources: [clusterpublications, publicationverdicts, publicationapprovals, publicationsets, tablerebuilds]
     verbs: [get, list, watch]
-
 ---
 # Source: publication-operator/templates/personas.yaml
 # A verdict ends a fail-closed publication: give it to few, in the namespaces of PublicationClusters. So it is part of no
@@ -707,10 +704,10 @@ kind: ClusterRole
 metadata:
   name: publication-verdict
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
@@ -719,7 +716,6 @@ rules:
   - apiGroups: [clickhouse.dpone.dev]
     resources: [publicationclusters, tableplacements]
     verbs: [get, list, watch]
-
 ---
 # Source: publication-operator/templates/personas.yaml
 # Bind it in the namespaces that publish. It is part of no other role, so that authors cannot approve their own tables.
@@ -728,10 +724,10 @@ kind: ClusterRole
 metadata:
   name: publication-approver
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
@@ -748,10 +744,10 @@ kind: ClusterRole
 metadata:
   name: publication-operator
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
@@ -807,7 +803,6 @@ rules:
   - apiGroups: [""]
     resources: [configmaps]
     verbs: [create, patch, delete]
-
 ---
 # Source: publication-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -815,10 +810,10 @@ kind: ClusterRoleBinding
 metadata:
   name: publication-operator
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -828,7 +823,6 @@ subjects:
   - kind: ServiceAccount
     name: publication-operator
     namespace: "publication-system"
-
 ---
 # Source: publication-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -837,10 +831,10 @@ metadata:
   name: publication-operator-leader-election
   namespace: "publication-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [coordination.k8s.io]
@@ -851,7 +845,6 @@ rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [create]
-
 ---
 # Source: publication-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -860,10 +853,10 @@ metadata:
   name: publication-operator-leader-election
   namespace: "publication-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -882,10 +875,10 @@ metadata:
   name: publication-operator-metrics
   namespace: "publication-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
   annotations:
     prometheus.io/scrape: "true"
@@ -909,10 +902,10 @@ metadata:
   name: publication-operator
   namespace: "publication-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 spec:
   replicas: 3
@@ -928,8 +921,8 @@ spec:
         app.kubernetes.io/instance: publication-operator
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: publication-operator
-        app.kubernetes.io/version: 0.1.5
-        helm.sh/chart: publication-operator-0.1.5
+        app.kubernetes.io/version: 0.1.6
+        helm.sh/chart: publication-operator-0.1.6
         istio.io/dataplane-mode: none
         kuma.io/sidecar-injection: disabled
         sidecar.istio.io/inject: "false"
@@ -1047,8 +1040,8 @@ metadata:
     app.kubernetes.io/instance: publication-operator
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: publication-operator
-    app.kubernetes.io/version: 0.1.5
-    helm.sh/chart: publication-operator-0.1.5
+    app.kubernetes.io/version: 0.1.6
+    helm.sh/chart: publication-operator-0.1.6
     release: prometheus
 spec:
   groups:
@@ -1183,8 +1176,8 @@ metadata:
     app.kubernetes.io/instance: publication-operator
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: publication-operator
-    app.kubernetes.io/version: 0.1.5
-    helm.sh/chart: publication-operator-0.1.5
+    app.kubernetes.io/version: 0.1.6
+    helm.sh/chart: publication-operator-0.1.6
     release: prometheus
 spec:
   selector:
@@ -1206,10 +1199,10 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: publication-operator-receipts
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 spec:
   failurePolicy: Fail
@@ -1226,7 +1219,6 @@ spec:
     - expression: request.name.matches("^publication-receipts?-[0-9a-f]+$")
       message: the operator writes no ConfigMaps but receipts, called publication-receipt-… or publication-receipts-…
       reason: Forbidden
-
 ---
 # Source: publication-operator/templates/receiptspolicy.yaml
 apiVersion: admissionregistration.k8s.io/v1
@@ -1234,17 +1226,17 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: publication-operator-receipts
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 spec:
   policyName: publication-operator-receipts
   validationActions: [Deny]
 
 ---
-# publication-operator 0.1.5 is installed in namespace publication-system. Next steps:
+# publication-operator 0.1.6 is installed in namespace publication-system. Next steps:
 #
 # 1. Wait for the operator to start.
 #

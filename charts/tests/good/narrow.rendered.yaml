@@ -5,10 +5,10 @@ kind: ClusterRole
 metadata:
   name: publisher
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
@@ -58,7 +58,6 @@ rules:
   - apiGroups: [""]
     resources: [namespaces]
     verbs: [get]
-
 ---
 # Source: publication-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -66,10 +65,10 @@ kind: ClusterRoleBinding
 metadata:
   name: publisher
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -79,7 +78,6 @@ subjects:
   - kind: ServiceAccount
     name: publisher-account
     namespace: "data-system"
-
 ---
 # Source: publication-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -88,10 +86,10 @@ metadata:
   name: publisher-secrets
   namespace: "platform"
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [""]
@@ -100,7 +98,6 @@ rules:
   - apiGroups: [""]
     resources: [configmaps]
     verbs: [create, patch, delete]
-
 ---
 # Source: publication-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -109,10 +106,10 @@ metadata:
   name: publisher-secrets
   namespace: "platform-test"
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [""]
@@ -121,7 +118,6 @@ rules:
   - apiGroups: [""]
     resources: [configmaps]
     verbs: [create, patch, delete]
-
 ---
 # Source: publication-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -130,10 +126,10 @@ metadata:
   name: publisher-leader-election
   namespace: "data-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [coordination.k8s.io]
@@ -144,7 +140,6 @@ rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [create]
-
 ---
 # Source: publication-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -153,10 +148,10 @@ metadata:
   name: publisher-secrets
   namespace: "platform"
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -166,7 +161,6 @@ subjects:
   - kind: ServiceAccount
     name: publisher-account
     namespace: "data-system"
-
 ---
 # Source: publication-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -175,10 +169,10 @@ metadata:
   name: publisher-secrets
   namespace: "platform-test"
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -188,7 +182,6 @@ subjects:
   - kind: ServiceAccount
     name: publisher-account
     namespace: "data-system"
-
 ---
 # Source: publication-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -197,10 +190,10 @@ metadata:
   name: publisher-leader-election
   namespace: "data-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -219,10 +212,10 @@ metadata:
   name: publisher-metrics
   namespace: "data-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 spec:
   # Each pod is scraped, none is balanced.
@@ -244,10 +237,10 @@ metadata:
   name: publisher
   namespace: "data-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 spec:
   replicas: 2
@@ -263,8 +256,8 @@ spec:
         app.kubernetes.io/instance: publication-operator
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: publication-operator
-        app.kubernetes.io/version: 0.1.5
-        helm.sh/chart: publication-operator-0.1.5
+        app.kubernetes.io/version: 0.1.6
+        helm.sh/chart: publication-operator-0.1.6
         istio.io/dataplane-mode: none
         kuma.io/sidecar-injection: disabled
         sidecar.istio.io/inject: "false"
@@ -346,7 +339,7 @@ spec:
               memory: 64Mi
 
 ---
-# publication-operator 0.1.5 is installed in namespace data-system. Next steps:
+# publication-operator 0.1.6 is installed in namespace data-system. Next steps:
 #
 # 1. Wait for the operator to start.
 #

@@ -6,10 +6,10 @@ metadata:
   name: publication-operator
   namespace: "publication-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 automountServiceAccountToken: false
 
@@ -21,10 +21,10 @@ kind: ClusterRole
 metadata:
   name: publication-viewer
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
@@ -33,7 +33,6 @@ rules:
   - apiGroups: [clickhouse.dpone.dev]
     resources: [tableplacements, tablerebuilds]
     verbs: [get, list, watch]
-
 ---
 # Source: publication-operator/templates/personas.yaml
 # Bind it in the namespaces that publish. Only a TableRebuild has spec fields that can change.
@@ -42,10 +41,10 @@ kind: ClusterRole
 metadata:
   name: publication-author
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
@@ -54,7 +53,6 @@ rules:
   - apiGroups: [clickhouse.dpone.dev]
     resources: [tablerebuilds]
     verbs: [create, delete, get, list, patch, watch]
-
 ---
 # Source: publication-operator/templates/personas.yaml
 # Bind it in the namespaces of PublicationClusters.
@@ -63,10 +61,10 @@ kind: ClusterRole
 metadata:
   name: publication-platform
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
@@ -75,7 +73,6 @@ rules:
   - apiGroups: [clickhouse.dpone.dev]
     resources: [clusterpublications, publicationverdicts, publicationapprovals, publicationsets, tablerebuilds]
     verbs: [get, list, watch]
-
 ---
 # Source: publication-operator/templates/personas.yaml
 # A verdict ends a fail-closed publication: give it to few, in the namespaces of PublicationClusters. So it is part of no
@@ -85,10 +82,10 @@ kind: ClusterRole
 metadata:
   name: publication-verdict
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
@@ -97,7 +94,6 @@ rules:
   - apiGroups: [clickhouse.dpone.dev]
     resources: [publicationclusters, tableplacements]
     verbs: [get, list, watch]
-
 ---
 # Source: publication-operator/templates/personas.yaml
 # Bind it in the namespaces that publish. It is part of no other role, so that authors cannot approve their own tables.
@@ -106,10 +102,10 @@ kind: ClusterRole
 metadata:
   name: publication-approver
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
@@ -126,10 +122,10 @@ kind: ClusterRole
 metadata:
   name: publication-operator
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 rules:
   # Its UID identifies this Kubernetes cluster.
@@ -137,7 +133,6 @@ rules:
     resources: [namespaces]
     resourceNames: [kube-system]
     verbs: [get]
-
 ---
 # Source: publication-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -145,10 +140,10 @@ kind: ClusterRoleBinding
 metadata:
   name: publication-operator
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -158,7 +153,6 @@ subjects:
   - kind: ServiceAccount
     name: publication-operator
     namespace: "publication-system"
-
 ---
 # Source: publication-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -167,10 +161,10 @@ metadata:
   name: publication-operator
   namespace: "platform"
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
@@ -221,7 +215,6 @@ rules:
     resources: [namespaces]
     resourceNames: ["platform"]
     verbs: [get]
-
 ---
 # Source: publication-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -230,10 +223,10 @@ metadata:
   name: publication-operator
   namespace: "shop"
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
@@ -284,7 +277,6 @@ rules:
     resources: [namespaces]
     resourceNames: ["shop"]
     verbs: [get]
-
 ---
 # Source: publication-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -293,10 +285,10 @@ metadata:
   name: publication-operator
   namespace: "2026"
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
@@ -347,7 +339,6 @@ rules:
     resources: [namespaces]
     resourceNames: ["2026"]
     verbs: [get]
-
 ---
 # Source: publication-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -356,10 +347,10 @@ metadata:
   name: publication-operator-secrets
   namespace: "platform"
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [""]
@@ -368,7 +359,6 @@ rules:
   - apiGroups: [""]
     resources: [configmaps]
     verbs: [create, patch, delete]
-
 ---
 # Source: publication-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -377,10 +367,10 @@ metadata:
   name: publication-operator-leader-election
   namespace: "publication-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [coordination.k8s.io]
@@ -391,7 +381,6 @@ rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [create]
-
 ---
 # Source: publication-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -400,10 +389,10 @@ metadata:
   name: publication-operator
   namespace: "platform"
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -413,7 +402,6 @@ subjects:
   - kind: ServiceAccount
     name: publication-operator
     namespace: "publication-system"
-
 ---
 # Source: publication-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -422,10 +410,10 @@ metadata:
   name: publication-operator
   namespace: "shop"
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -435,7 +423,6 @@ subjects:
   - kind: ServiceAccount
     name: publication-operator
     namespace: "publication-system"
-
 ---
 # Source: publication-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -444,10 +431,10 @@ metadata:
   name: publication-operator
   namespace: "2026"
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -457,7 +444,6 @@ subjects:
   - kind: ServiceAccount
     name: publication-operator
     namespace: "publication-system"
-
 ---
 # Source: publication-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -466,10 +452,10 @@ metadata:
   name: publication-operator-secrets
   namespace: "platform"
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -479,7 +465,6 @@ subjects:
   - kind: ServiceAccount
     name: publication-operator
     namespace: "publication-system"
-
 ---
 # Source: publication-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -488,10 +473,10 @@ metadata:
   name: publication-operator-leader-election
   namespace: "publication-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -510,10 +495,10 @@ metadata:
   name: publication-operator
   namespace: "publication-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 spec:
   replicas: 2
@@ -529,8 +514,8 @@ spec:
         app.kubernetes.io/instance: publication-operator
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: publication-operator
-        app.kubernetes.io/version: 0.1.5
-        helm.sh/chart: publication-operator-0.1.5
+        app.kubernetes.io/version: 0.1.6
+        helm.sh/chart: publication-operator-0.1.6
         istio.io/dataplane-mode: none
         kuma.io/sidecar-injection: disabled
         sidecar.istio.io/inject: "false"
@@ -559,7 +544,7 @@ spec:
               app.kubernetes.io/instance: "publication-operator"
       containers:
         - name: operator
-          image: "publication-operator:0.1.5"
+          image: "publication-operator:0.1.6"
           imagePullPolicy: IfNotPresent
           args: [run, --listen, "[::]:8080"]
           env:
@@ -622,10 +607,10 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: publication-operator-receipts
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 spec:
   failurePolicy: Fail
@@ -642,7 +627,6 @@ spec:
     - expression: request.name.matches("^publication-receipts?-[0-9a-f]+$")
       message: the operator writes no ConfigMaps but receipts, called publication-receipt-… or publication-receipts-…
       reason: Forbidden
-
 ---
 # Source: publication-operator/templates/receiptspolicy.yaml
 apiVersion: admissionregistration.k8s.io/v1
@@ -650,17 +634,17 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: publication-operator-receipts
   labels:
-    helm.sh/chart: publication-operator-0.1.5
+    helm.sh/chart: publication-operator-0.1.6
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.1.6"
     app.kubernetes.io/managed-by: Helm
 spec:
   policyName: publication-operator-receipts
   validationActions: [Deny]
 
 ---
-# publication-operator 0.1.5 is installed in namespace publication-system and watches platform, shop, 2026. Next steps:
+# publication-operator 0.1.6 is installed in namespace publication-system and watches platform, shop, 2026. Next steps:
 #
 # 1. Wait for the operator to start.
 #

@@ -66,7 +66,7 @@ pub async fn start_external(zookeeper: &str, dir: &Path, shards: usize) -> (Vec<
     let (line, venv, setup) = if is_lts() {
         ("26.3", "venv-26.3", "tools/setup lts")
     } else {
-        ("26.11", "venv-26", "tools/setup test")
+        ("26.11", "venv-26", "tools/setup servers")
     };
     let python = paths::existing(paths::root().join(format!(".tools/{venv}/bin/python")), setup).unwrap();
     let http = Vec::from_iter((0..shards).map(|_| ports::free().unwrap()));

@@ -1,5 +1,5 @@
 //! The adapters against real servers: every statement that they send, on both supported server lines.
-//! Needs `tools/setup test`; what is missing fails with its remedy.
+//! Needs `tools/setup servers`; what is missing fails with its remedy.
 
 #![allow(clippy::unwrap_used, clippy::panic)] // helpers of tests are tests as well
 

@@ -117,7 +117,7 @@ async fn health(objects: &[Value]) -> Vec<[String; 2]> {
         .collect();
     let checks = flux["spec"]["healthCheckExprs"].as_array().unwrap().iter();
     let cel: BTreeMap<_, _> = checks.map(|check| (check["kind"].as_str().unwrap(), check)).collect();
-    let judge = paths::existing(paths::root().join(".tools/bin/health"), "tools/setup test").unwrap();
+    let judge = paths::existing(paths::root().join(".tools/bin/health"), "tools/setup health").unwrap();
     let input = json!({"lua": lua, "cel": cel, "objects": objects}).to_string();
     let answer = paths::output(&mut Command::new(judge), Some(&input)).await.unwrap();
     let answer: Vec<Value> = serde_json::from_str(&answer).unwrap();

@@ -1,7 +1,7 @@
 //! C-4, C-5: what becomes of a mutation and of a distributed statement.
 
-use super::clickhouse_support::{Script, Server, answer, connection, server_uuid};
 use super::{LOST, bootstrap, insert, token};
+use crate::clickhouse::support::{Script, Server, answer, connection, server_uuid};
 use publication_operator::clickhouse::{Authority, BootstrapOutcome};
 use publication_protocol::authority::{Mutation, MutationOutcome, Predicate};
 use publication_protocol::ports::ControlTable;

@@ -1,7 +1,7 @@
 //! B-2: reads are whole, bounded, and passed on only where nobody was reached.
 
-use super::clickhouse_support::{Script, Server, answer, connection, one_row, server_uuid, slot_with, spec};
 use super::{LOST, SECRET_VALUE, clock, token};
+use crate::clickhouse::support::{Script, Server, answer, connection, one_row, server_uuid, slot_with, spec};
 use publication_operator::clickhouse::{
     Authority, Connection, ConnectionError, ConnectionSpec, DistributedDdl, Endpoint, MemberCatalog,
 };

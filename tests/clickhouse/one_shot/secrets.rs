@@ -1,9 +1,9 @@
 //! C-4: neither credentials nor statements nor values nor what servers say of them can be shown or logged.
 
-use super::clickhouse_support::{
+use super::{LOST, SECRET_VALUE, bootstrap, clock, insert};
+use crate::clickhouse::support::{
     PASSWORD, Script, Server, USER, answer, connection, server_uuid, slot_with, spec,
 };
-use super::{LOST, SECRET_VALUE, bootstrap, clock, insert};
 use publication_operator::clickhouse::{
     Authority, Connection, ConnectionError, ConnectionSpec, DistributedDdl, TlsMaterial,
 };

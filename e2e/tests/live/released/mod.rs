@@ -9,3 +9,4 @@ mod upgrade;
 use fixtures::{
     BACKFILLS, FEATURES, FIRST, LEDGERS, REBUILDS, assert_keeps, fixture, stored, stored_by, text,
 };
+use publication_e2e::paths::root;

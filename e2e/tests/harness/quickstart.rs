@@ -1,12 +1,8 @@
 //! docs/getting-started/quickstart.md, followed from top to bottom: the chart by helm, the operator as a process with the chart's
 //! ServiceAccount, and every block of the page that is not marked `not run`. The examples of the guides continue from there.
 
-#![allow(clippy::unwrap_used)] // helpers of tests are tests as well
-
-mod manual;
-
-use manual::output::shows;
-use manual::{Block, Page};
+use crate::manual::output::shows;
+use crate::manual::{Block, Page};
 use publication_e2e::cluster::{ClickHouseCluster, ClusterSpec, Lane, query};
 use publication_e2e::ddl::count_kind;
 use publication_e2e::error::Context;

@@ -1,7 +1,5 @@
 //! The binary as a plugin of the real kubectl, against a real API server. Nothing here needs a ClickHouse member.
 
-#![allow(clippy::unwrap_used)] // helpers of tests are tests as well
-
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process::{Output, Stdio};
@@ -248,7 +246,7 @@ async fn watches(bed: &Bed) {
 }
 
 fn python() -> PathBuf {
-    paths::existing(paths::root().join(".tools/venv-26/bin/python"), "tools/setup").unwrap()
+    paths::existing(paths::root().join(".tools/venv-26/bin/python"), "tools/setup servers").unwrap()
 }
 
 async fn colours(bed: &Bed) {

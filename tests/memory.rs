@@ -3,7 +3,7 @@
 #![cfg(target_os = "linux")]
 #![allow(clippy::unwrap_used)]
 
-#[path = "support.rs"]
+#[path = "clickhouse/support.rs"]
 mod clickhouse_support;
 
 use publication_operator::clickhouse::{Connection, Endpoint, MemberCatalog};

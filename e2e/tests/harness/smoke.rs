@@ -1,7 +1,5 @@
 //! The test bed itself, with its real services. A missing one fails these tests.
 
-#![allow(clippy::unwrap_used)] // helpers of tests are tests as well
-
 use std::path::PathBuf;
 use std::time::Duration;
 

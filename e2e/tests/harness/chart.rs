@@ -1,7 +1,5 @@
 //! The chart against a real API server: installed, upgraded, rolled back and removed; who may do what; pods; kustomize.
 
-#![allow(clippy::unwrap_used)] // helpers of tests are tests as well
-
 use std::path::PathBuf;
 use std::time::Duration;
 

@@ -1,14 +1,10 @@
 //! A reader follows the guides of the README's four tasks, in the shell that `make demo KEEP=1` offers.
 
-#![allow(clippy::unwrap_used)] // helpers of tests are tests as well
-
 #[allow(dead_code)] // The quickstart's test uses the rest.
-mod manual;
-
 use std::path::Path;
 use std::time::Duration;
 
-use manual::output::shows;
+use crate::manual::output::shows;
 use publication_e2e::leash::{Launch, Leashed};
 use publication_e2e::paths;
 use publication_e2e::poll::{Seen, eventually};
@@ -56,7 +52,7 @@ impl Demo {
     async fn follow(&self, guide: &str) {
         assert!(self.screen.contains(&format!("guides/{guide}.md")), "the demo does not name {guide}");
         let (mut answer, mut is_judged) = (String::new(), false);
-        for example in manual::Page::guide(guide).examples() {
+        for example in crate::manual::Page::guide(guide).examples() {
             match example.language.as_str() {
                 "sql" => answer = self.shell("sql", &example.text).await,
                 "text" => {

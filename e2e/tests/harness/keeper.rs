@@ -6,8 +6,6 @@
 //! - It ends the connection at a `Create2`, which it does not know.
 //! - Its answer to the handshake has no read-only flag.
 
-#![allow(clippy::unwrap_used)] // helpers of tests are tests as well
-
 use std::io;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;

@@ -1,7 +1,5 @@
 //! What the releases stored (`tests/fixtures`) still works.
 
-#![allow(clippy::unwrap_used, clippy::panic)] // the whole target is tests
-
 mod features;
 mod fixtures;
 mod objects;
@@ -12,6 +10,7 @@ mod resume;
 mod servers;
 mod words;
 
+use crate::checkout::root;
 use fixtures::{
     BACKFILLS, FEATURES, FIRST, LEDGERS, REBUILDS, assert_keeps, fixture, stored, stored_by, text,
 };

@@ -1,16 +1,11 @@
 //! C-4: whatever a server or a network does, one mutation is one connection and one request, and its answer is
 //! called what it is; a read is bounded; and nothing secret is shown.
 
-#![allow(clippy::unwrap_used, clippy::panic)] // the whole target is tests
-
-#[path = "../support.rs"]
-mod clickhouse_support;
-
 mod answers;
 mod reads;
 mod secrets;
 
-use clickhouse_support::{connection, raw_row, server_uuid};
+use super::support::{connection, raw_row, server_uuid};
 use publication_operator::clickhouse::{BootstrapOutcome, Clock, DistributedDdl};
 use publication_protocol::authority::{Mutation, Now};
 use publication_protocol::canonical::Digest;
