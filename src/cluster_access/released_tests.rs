@@ -13,6 +13,8 @@ const PUBLICATIONS_0_1_3: &str = include_str!("../../tests/fixtures/0.1.3/cluste
 const REBUILDS_0_1_3: &str = include_str!("../../tests/fixtures/0.1.3/tablerebuilds.jsonl");
 const PUBLICATIONS_0_1_4: &str = include_str!("../../tests/fixtures/0.1.4/clusterpublications.jsonl");
 const REBUILDS_0_1_4: &str = include_str!("../../tests/fixtures/0.1.4/tablerebuilds.jsonl");
+const PUBLICATIONS_0_1_5: &str = include_str!("../../tests/fixtures/0.1.5/clusterpublications.jsonl");
+const REBUILDS_0_1_5: &str = include_str!("../../tests/fixtures/0.1.5/tablerebuilds.jsonl");
 
 // proves: A-2
 #[test]
@@ -82,15 +84,25 @@ fn objects_with_the_fields_of_0_1_4_keep_their_operation_ids() {
     assert_ne!(operation_ids_kept(clusters, PUBLICATIONS_0_1_4, records), 0);
 }
 
+// proves: A-2
+#[test]
+fn objects_with_the_fields_of_0_1_5_keep_their_operation_ids() {
+    let clusters = include_str!("../../tests/fixtures/0.1.5/publicationclusters.jsonl");
+    let records = include_str!("../../tests/fixtures/0.1.5/records.jsonl");
+    assert_ne!(operation_ids_kept(clusters, PUBLICATIONS_0_1_5, records), 0);
+}
+
 /// With another name or spec, a rebuild that runs during an upgrade would get a second publication.
 // proves: A-2, O-1
 #[test]
 fn a_released_rebuild_finds_its_publication() {
-    let lines = PUBLICATIONS_0_1_3.lines().chain(PUBLICATIONS_0_1_4.lines());
+    let lines = [PUBLICATIONS_0_1_3, PUBLICATIONS_0_1_4, PUBLICATIONS_0_1_5].into_iter().flat_map(str::lines);
     let publications: Vec<Value> = lines.map(|line| serde_json::from_str(line).unwrap()).collect();
     // A rebuild that has found the table unchanged has no publication.
     let switched = REBUILDS_0_1_4.lines().filter(|line| !line.contains(r#""reason":"Unchanged""#));
-    for line in REBUILDS_0_1_3.lines().chain(switched) {
+    // Nor has one that was cancelled at its preview.
+    let begun = REBUILDS_0_1_5.lines().filter(|line| line.contains(r#""publication":"#));
+    for line in REBUILDS_0_1_3.lines().chain(switched).chain(begun) {
         let today = serde_json::to_value(rebuild::publication(&serde_json::from_str(line).unwrap())).unwrap();
         let name = &today["metadata"]["name"];
         let stored = publications.iter().find(|it| it["metadata"]["name"] == *name);
@@ -134,4 +146,5 @@ fn the_kinds_since_0_1_2_keep_every_field() {
     round_trip::<TableRebuild>(include_str!("../../tests/fixtures/0.1.2/tablerebuilds.jsonl"));
     round_trip::<TableRebuild>(REBUILDS_0_1_3);
     round_trip::<TableRebuild>(REBUILDS_0_1_4);
+    round_trip::<TableRebuild>(REBUILDS_0_1_5);
 }

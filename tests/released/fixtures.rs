@@ -8,6 +8,7 @@ pub const FEATURES: &str = "0.1.1";
 pub const REBUILDS: &str = "0.1.2";
 pub const BACKFILLS: &str = "0.1.3";
 pub const LEDGERS: &str = "0.1.4";
+pub const TAILS: &str = "0.1.5";
 
 pub fn fixture(name: &str) -> String {
     fixture_of(FIRST, name)

@@ -12,5 +12,5 @@ mod words;
 
 use crate::checkout::root;
 use fixtures::{
-    BACKFILLS, FEATURES, FIRST, LEDGERS, REBUILDS, assert_keeps, fixture, stored, stored_by, text,
+    BACKFILLS, FEATURES, FIRST, LEDGERS, REBUILDS, TAILS, assert_keeps, fixture, stored, stored_by, text,
 };

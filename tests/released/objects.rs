@@ -1,6 +1,6 @@
 //! Objects of every kind, with their status.
 
-use super::{BACKFILLS, FEATURES, FIRST, LEDGERS, REBUILDS, assert_keeps, stored_by, text};
+use super::{BACKFILLS, FEATURES, FIRST, LEDGERS, REBUILDS, TAILS, assert_keeps, stored_by, text};
 use publication_operator::api::{
     ClusterPublication, Extended, ExtendedCluster, ExtendedPublication, ExtendedSet, PublicationApproval,
     PublicationCluster, PublicationVerdict, TablePlacement,
@@ -31,4 +31,6 @@ fn the_types_keep_every_field() {
     round_trip::<ExtendedCluster>(BACKFILLS, "publicationclusters");
     round_trip::<ExtendedPublication>(LEDGERS, "clusterpublications");
     round_trip::<ExtendedCluster>(LEDGERS, "publicationclusters");
+    round_trip::<ExtendedPublication>(TAILS, "clusterpublications");
+    round_trip::<ExtendedCluster>(TAILS, "publicationclusters");
 }

@@ -1,7 +1,7 @@
-//! The rows in which releases 0.1.2 to 0.1.4 kept a rebuild's progress.
+//! The rows in which releases 0.1.2 to 0.1.5 kept a rebuild's progress.
 
 use super::records::raw;
-use super::{BACKFILLS, LEDGERS, REBUILDS, assert_keeps, stored_by, text};
+use super::{BACKFILLS, LEDGERS, REBUILDS, TAILS, assert_keeps, stored_by, text};
 use publication_protocol::record::RawRow;
 use publication_protocol::unstable::rebuild::Rebuild;
 use serde_json::Value;
@@ -63,10 +63,17 @@ fn a_rebuild_backfill_or_rebalance_in_any_stage_is_written_back_unchanged() {
     }
 }
 
+/// For each pair, some record of that kind has that field.
+fn assert_occur(by_kind: &BTreeMap<&str, Vec<Value>>, fields: &[(&str, &str)]) {
+    for (kind, field) in fields {
+        let has_it = |record: &Value| record.pointer(field).is_some_and(|value| !value.is_null());
+        assert!(by_kind[kind].iter().any(has_it), "no {kind} has {field}");
+    }
+}
+
 // proves: O-1, Y-15, Y-16, Y-17
 #[test]
 fn a_ledger_a_seal_a_definition_and_a_closed_workload_are_written_back_unchanged() {
-    let by_kind = written_back(LEDGERS);
     let fields = [
         ("backfill", "/groups/0/ledger/fed"),
         ("backfill", "/groups/0/sliced/ledger"),
@@ -80,10 +87,41 @@ fn a_ledger_a_seal_a_definition_and_a_closed_workload_are_written_back_unchanged
         ("rebuild", "/held/rates"),
         ("rebalance", "/comparison"),
     ];
-    for (kind, field) in fields {
-        let has_it = |record: &Value| record.pointer(field).is_some_and(|value| !value.is_null());
-        assert!(by_kind[kind].iter().any(has_it), "no {kind} has {field}");
-    }
+    assert_occur(&written_back(LEDGERS), &fields);
+}
+
+// proves: O-1, Y-1, Y-3, Y-18
+#[test]
+fn tails_a_filter_and_the_hash_of_a_dictionary_are_written_back_unchanged() {
+    let by_kind = written_back(TAILS);
+    let fields = [
+        ("rebalance", "/groups/0/bulk/candidateEnds"),
+        ("rebalance", "/groups/0/proved/voidTails"),
+        ("backfill", "/groups/0/bulk/ledger"),
+        ("rebuild", "/isFiltered"),
+        ("rebuild", "/rowsLeftBehind"),
+        ("rebuild", "/dictionaries"),
+        ("rebuild", "/setbacks"),
+        ("rebuild", "/unscanned"),
+        ("rebuild", "/comparison/rowsExpiring"),
+        ("rebuild", "/groups/0/sealed/expiring"),
+        ("rebuild", "/groups/0/sealed/contents/revision"),
+    ];
+    assert_occur(&by_kind, &fields);
+    // A partition's tail follows the six numbers that earlier releases stored.
+    let partitions =
+        by_kind["rebalance"].iter().filter_map(|record| record["groups"][0]["copied"].as_object());
+    assert!(partitions.flatten().any(|(_, numbers)| numbers.as_array().unwrap().len() > 6));
+}
+
+/// Only since 0.1.5 may a record be longer than ClickHouse's default `max_query_size`.
+// proves: O-1, Y-2
+#[test]
+fn a_large_record_opens_with_all_its_partitions() {
+    let (row, rebuild) = opened(TAILS).into_iter().max_by_key(|(row, _)| row.payload.len()).unwrap();
+    assert!(row.payload.len() > 256 << 10, "{}", row.payload.len());
+    let kept = serde_json::to_value(rebuild).unwrap();
+    assert_eq!(kept["groups"][0]["copied"].as_object().unwrap().len(), 5_500);
 }
 
 /// The next operator must know which workload to open, and whether the candidate may not exist yet.

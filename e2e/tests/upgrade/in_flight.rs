@@ -22,8 +22,8 @@ pub struct Upgrade {
     pub writers: Writers,
     /// The table that is rebuilt, and the name of the TableRebuild.
     target: &'static str,
-    /// Count and checksum of the rows that were there before the writers.
-    first_rows: String,
+    /// Count and checksum of the rows from before the writers, as the table must have them in the end.
+    pub first_rows: String,
 }
 
 fn first_rows() -> String {

@@ -1,6 +1,6 @@
 //! Today's CRDs keep the objects of each release.
 
-use super::{BACKFILLS, FEATURES, FIRST, LEDGERS, REBUILDS, assert_keeps, stored_by, text};
+use super::{BACKFILLS, FEATURES, FIRST, LEDGERS, REBUILDS, TAILS, assert_keeps, stored_by, text};
 use kube::api::{Patch, PatchParams};
 use publication_e2e::kubernetes::{ChartInstall, ControlPlane, Kind};
 use publication_e2e::manifests::namespace;
@@ -44,6 +44,7 @@ async fn the_crds_accept_every_object_and_prune_nothing() {
         (REBUILDS, &of_rebuilds[..]),
         (BACKFILLS, &of_rebuilds[..3]),
         (LEDGERS, &of_rebuilds[..3]),
+        (TAILS, &of_rebuilds[..3]),
     ];
     for (release, kinds) in releases {
         for (kind, file) in kinds {
