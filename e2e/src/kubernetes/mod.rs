@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use kube::Client;
 use kube::config::{KubeConfigOptions, Kubeconfig};
+use tokio::process::Command;
 
 pub use audit::ApiCall;
 pub use chart::{ChartInstall, Installed, chart, chart_as};
@@ -220,7 +221,11 @@ async fn start_apiserver(
     access::write_private(&tokens, &format!("{token},{ADMIN},{ADMIN},\"system:masters\"\n"))?;
     let policy = dir.join("audit-policy.yaml");
     std::fs::write(&policy, audit::POLICY).context("write the audit policy")?;
+    let etcd_version = paths::output(Command::new(paths::tool("etcd")?).arg("--version"), None).await?;
+    // conda-forge has only this etcd. It cannot send a list as a stream, and with the feature on, most watches would fail.
+    let gates = etcd_version.contains("Version: 3.4.").then_some("--feature-gates=WatchList=false");
     Launch::new("kube-apiserver", program, dir.join("apiserver.log"))
+        .args(gates)
         .arg(format!("--etcd-servers={etcd_url}"))
         .args(["--bind-address=127.0.0.1", "--advertise-address=127.0.0.1"])
         .arg("--endpoint-reconciler-type=none")
