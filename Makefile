@@ -4,7 +4,7 @@ export CARGO_TERM_COLOR ?= auto
 # A missing program or an unreachable registry is named before anything is built, also with `make -j`.
 .NOTPARALLEL:
 
-.PHONY: help demo test test-share test-full acceptance e2e-binary e2e-kind e2e-pods node node-down chaos soak mutants lint rules crds chart tools build image bench clean-tools
+.PHONY: help prerequisites demo test test-share test-full acceptance e2e-binary e2e-kind e2e-pods node node-down chaos soak mutants lint rules crds chart tools build image bench clean-tools
 
 help:
 	@printf '%s\n' \
@@ -29,6 +29,10 @@ help:
 	  'make chart       regenerate config/ and what the chart renders in its tests' \
 	  'make tools       install what the demo needs, and no more'
 
+# tools/test installs what its suites need, but it needs Python itself.
+prerequisites:
+	@tools/setup check
+
 tools:
 	@tools/setup demo
 
@@ -49,11 +53,11 @@ demo: tools build
 	  *) echo 'BACKEND is embedded or pods' >&2; exit 64 ;; \
 	esac
 
-test:
+test: prerequisites
 	@env -u E2E_FULL tools/test --setup $(ONLY)
 	@$(if $(ONLY)$(AREA),,tools/check-suites target/suites.ran tools/suites.expected)
 
-test-share:
+test-share: prerequisites
 	@env -u E2E_FULL tools/test --setup build share
 
 test-full:
@@ -108,7 +112,7 @@ mutants:
 	@tools/mutants $(ONLY)
 
 # With APPEND=1, target/suites.ran keeps the results of the run before.
-lint:
+lint: prerequisites
 	@env -u AREA tools/test --setup $(if $(APPEND),--append) lint semver
 
 rules:

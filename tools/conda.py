@@ -6,6 +6,7 @@ It solves no dependencies and runs no script of a package. CONDA_CHANNEL_ALIAS n
 import asyncio
 import hashlib
 import os
+import signal
 import sys
 import tempfile
 from pathlib import Path
@@ -22,7 +23,7 @@ async def download(name: str, to: Path) -> None:
     except Exception as error:  # The library's exceptions have no other base class in common.
         sys.exit(
             f"setup: conda-forge did not deliver {name}: {error}\n"
-            "setup: check the network and repeat the command, or set CONDA_CHANNEL_ALIAS to the URL of a mirror"
+            "setup: check the network, HTTPS_PROXY and the mirror in CONDA_CHANNEL_ALIAS, if you have one; then repeat the command"
         )
 
 
@@ -38,6 +39,7 @@ def unpack(name: str, pinned: str, folder: Path) -> None:
 
 
 if __name__ == "__main__":
+    signal.signal(signal.SIGINT, signal.SIG_DFL)
     if len(sys.argv) != 2:
         sys.exit(__doc__)
     for line in sys.stdin:

@@ -7,6 +7,7 @@ import hashlib
 import os
 import re
 import shutil
+import signal
 import ssl
 import struct
 import subprocess
@@ -18,6 +19,7 @@ from urllib.request import getproxies
 from xml.sax.saxutils import escape
 
 CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----.+?-----END CERTIFICATE-----", re.DOTALL)
+LOGIN_OF_URL = re.compile(r"://[^/\s]*@")
 # This jar has no dependencies, and every list has it.
 FIRST = "org/slf4j/slf4j-api/"
 
@@ -73,13 +75,14 @@ def download(java: Path, jars: list[str], scratch: Path) -> Path:
     (scratch / "trusted.jks").write_bytes(trust_store())
     options = "-XX:-UsePerfData -XX:TieredStopAtLevel=1 -Djavax.net.ssl.trustStore=trusted.jks -Djavax.net.ssl.trustStoreType=JKS"
     environment = {**os.environ, "JAVA_HOME": str(java / "lib/jvm"), "MAVEN_OPTS": options, "MAVEN_SKIP_RC": "1"}
+    environment |= {"MAVEN_ARGS": "", "LC_ALL": "C.UTF-8"}
     command = [str(java / "bin/mvn"), "--batch-mode", "--quiet", "--global-settings=settings.xml", "-Dmaven.repo.local=jars", "validate"]
     done = subprocess.run(command, cwd=scratch, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
     if done.returncode != 0:
         reason = next((line for line in done.stdout.splitlines() if "Could not" in line), done.stdout)
         sys.exit(
-            f"setup: Maven Central did not deliver a jar: {reason}\n"
-            "setup: check the network and repeat the command, or set MAVEN_REPOSITORY to the URL of a mirror"
+            f"setup: Maven Central did not deliver a jar: {LOGIN_OF_URL.sub('://', reason)}\n"
+            "setup: check the network, HTTPS_PROXY and the mirror in MAVEN_REPOSITORY, if you have one; then repeat the command"
         )
     return scratch / "jars"
 
@@ -97,6 +100,7 @@ def main(java: Path, folder: Path) -> None:
 
 
 if __name__ == "__main__":
+    signal.signal(signal.SIGINT, signal.SIG_DFL)
     if len(sys.argv) != 3:
         sys.exit(__doc__)
     main(Path(sys.argv[1]).resolve(), Path(sys.argv[2]))

@@ -68,7 +68,8 @@ class Setup(unittest.TestCase):
         self.root = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="publication-setup-")))
         self.tools = self.root / ".tools"
         shutil.copytree(ROOT / "tools", self.root / "tools")
-        shutil.copy(ROOT / "Makefile", self.root)
+        for name in ("Makefile", "Cargo.toml"):
+            shutil.copy(ROOT / name, self.root)
         self.mirror = self.enterContext(Mirror())
         threading.Thread(target=self.mirror.serve_forever, daemon=True).start()
         self.addCleanup(self.mirror.shutdown)
@@ -79,6 +80,8 @@ class Setup(unittest.TestCase):
         self.env = {name: os.environ[name] for name in ("PATH", "HOME", "RUSTUP_HOME", "RUSTUP_TOOLCHAIN") if name in os.environ}
         self.env |= {"CONDA_CHANNEL_ALIAS": self.mirror.url, "MAVEN_REPOSITORY": self.mirror.url}
         self.env |= {"PIP_CONFIG_FILE": os.devnull, "PIP_INDEX_URL": self.nowhere, "PIP_RETRIES": "0"}
+        # These are meant for the user's own projects.
+        self.env |= {"PIP_USER": "1", "PIP_REQUIRE_VIRTUALENV": "1", "MAVEN_ARGS": "--offline"}
 
     def lend(self):
         (self.tools / "stamps").mkdir(parents=True)
@@ -132,24 +135,45 @@ class Setup(unittest.TestCase):
         (self.root / "bin").mkdir()
         for name in ("bash", "dirname", "flock", "make", "readlink", "sed", "sort", "uname"):
             (self.root / "bin" / name).symlink_to(shutil.which(name))
-        said = self.fails("make", "-j4", "demo", PATH=str(self.root / "bin"))
-        missing = [line.split()[2] for line in said.splitlines() if line.startswith("setup: missing")]
-        self.assertEqual(missing, ["cargo:", "cc:", "python3:"], said)
+        for target in ("demo", "test", "lint"):
+            said = self.fails("make", "-j4", target, PATH=str(self.root / "bin"))
+            missing = [line.split()[2] for line in said.splitlines() if line.startswith("setup: missing")]
+            self.assertEqual(missing, ["cargo:", "cc:", "python3:"], said)
         self.assertFalse(self.tools.exists())
+
+    def test_an_old_rust_and_wrong_paths_are_named(self):
+        manifest = self.root / "Cargo.toml"
+        manifest.write_text(re.sub(r'rust-version = ".*"', 'rust-version = "1.999"', manifest.read_text()))
+        said = self.fails("make", "demo", ZOOKEEPER_HOME="no-zookeeper", KUBEBUILDER_ASSETS="no-assets")
+        for missing in ("Rust 1.999 or newer (found rustc 1.", "no-zookeeper/lib: ", "no-assets: "):
+            self.assertIn(f"setup: missing {missing}", said)
+        self.assertFalse(self.tools.exists())
+
+    def test_a_moved_clone_gets_its_python_packages_again(self):
+        (self.root / "tools/requirements-26.3.txt").write_text("")
+        self.passes("lts")
+        (self.root / "moved").mkdir()
+        for name in ("Cargo.toml", "tools", ".tools"):
+            shutil.move(self.root / name, self.root / "moved")
+        self.root /= "moved"
+        self.passes("lts")
+        self.assertIn("moved", subprocess.check_output([self.root / ".tools/venv-26.3/bin/pip", "--version"], text=True))
 
     def test_unreachable_registries_are_named_before_anything_is_built(self):
         self.lend()
-        for name in ("Cargo.toml", "Cargo.lock", "src", "tests", "protocol", "e2e"):
+        for name in ("Cargo.lock", "src", "tests", "protocol", "e2e"):
             (self.root / name).symlink_to(ROOT / name)
         (self.root / "cargo").mkdir()
         (self.root / "cargo/config.toml").write_text(
             f'net.retry = 0\nsource.crates-io.replace-with = "mirror"\nsource.mirror.registry = "sparse+{self.nowhere}/"\n'
         )
-        closed = {"CONDA_CHANNEL_ALIAS": self.nowhere, "MAVEN_REPOSITORY": self.nowhere, "CARGO_HOME": str(self.root / "cargo")}
+        closed = {"CONDA_CHANNEL_ALIAS": self.nowhere, "CARGO_HOME": str(self.root / "cargo")}
+        closed["MAVEN_REPOSITORY"] = self.nowhere.replace("://", "://user:secret@")
         for target in ("demo", "test"):
             said = self.fails("make", target, **closed)
             for registry in ("PyPI did not deliver", "conda-forge did not deliver", "Maven Central did not deliver", "if crates.io cannot"):
                 self.assertIn(registry, said)
+            self.assertNotIn("secret", said)
 
     def test_a_package_with_another_hash_is_refused(self):
         self.offer_programs()
