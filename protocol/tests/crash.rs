@@ -2,7 +2,7 @@
 //! passes run until nothing more is to come. Judged from the world: at most one publication, no drop before all
 //! serve the new generation, and an end that is either COMPLETED or has a class and a code.
 
-use crate::support::build::{NEW, OLD, TARGET};
+use crate::support::build::{self, NEW, OLD, TARGET};
 use crate::support::ports::Worker;
 use crate::support::proof::{number, on_every_core, write};
 use crate::support::run::{begin, poll, until_quiet, until_quiet_with};
@@ -18,7 +18,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 /// With a short statement timeout: the visibility wait is then 46 s, which saves passes of virtual time.
 fn intent() -> Intent {
-    Intent { deadlines: Deadlines { statement_timeout_ms: 1_000 }, ..support::build::intent() }
+    Intent { deadlines: Deadlines { statement_timeout_ms: 1_000 }, ..build::intent() }
 }
 
 const FAULTS: [Fault; 4] = [Fault::LostBefore, Fault::LostAfter, Fault::CrashBefore, Fault::CrashAfter];
@@ -250,7 +250,7 @@ fn a_verdict_is_stored_once_wherever_it_is_cut() {
     use publication_protocol::verdict::Decision;
     let stuck = || {
         let world = World::new(2, true);
-        until_send(&world, &support::build::intent(), 1);
+        until_send(&world, &build::intent(), 1);
         make_private(&world);
         world
     };
@@ -268,7 +268,7 @@ fn a_verdict_is_stored_once_wherever_it_is_cut() {
                 let mut served = Box::pin(serve(&world, &wanted, &mut memory));
                 let _ = futures::FutureExt::now_or_never(&mut served);
                 drop(served);
-                world.advance(support::build::DEADLINES.visibility_wait_ms());
+                world.advance(build::DEADLINES.visibility_wait_ms());
                 world.arrivals();
             }
             let case = format!("{at} {fault:?}");
