@@ -4,19 +4,20 @@ export CARGO_TERM_COLOR ?= auto
 # A missing program or an unreachable registry is named before anything is built, also with `make -j`.
 .NOTPARALLEL:
 
-.PHONY: help prerequisites demo test test-share test-full acceptance e2e-binary e2e-kind e2e-pods node node-down chaos soak mutants lint rules crds chart tools build image bench clean-tools
+.PHONY: help prerequisites demo test test-share test-full acceptance e2e-binary kind-up kind-down e2e-kind e2e-pods node node-down chaos soak mutants lint rules crds chart tools build image bench clean-tools
 
 help:
 	@printf '%s\n' \
 	  'make demo        a publication end to end on real ClickHouse servers; BACKEND=pods runs it in pods' \
 	  'make demo KEEP=1 empty servers that keep running, for the examples of the guides; SHARDS=2 makes them two shards' \
+	  'make kind-up     a kind cluster with ClickHouse pods, the operator and a sample table; make kind-down removes it' \
 	  'make test        the unit tests, the small model, the demo and the main cases on real servers (AREA=rebuild runs all cases of an area, ONLY="operator model" some suites)' \
 	  'make test-share  the turn of the other tests that CI adds for this commit (TURN=0 is the upgrade from the last release, TURN=2 the newest engine)' \
 	  'make test-full   every suite at full size, with acceptance on both server lines, plus planted bugs, mutants, the image, the upgrade, Airflow and dlt (PART=model runs one part)' \
 	  'make acceptance  every scenario and field case on both server lines; writes target/acceptance-report.json' \
 	  'make e2e-binary  make acceptance on your own server, CLICKHOUSE_BINARY=/path/to/clickhouse' \
 	  'make e2e-pods    the operator and a cluster as pods of a local node, then under the Altinity operator (root; Linux with namespaces)' \
-	  'make e2e-kind    the same on kind with the official images (untested: needs a registry)' \
+	  'make e2e-kind    the first half of that on kind: the official images where Docker runs, and otherwise or with IMAGES=local images that are assembled here' \
 	  'make node        that node alone, for KUBECONFIG=target/node/kubeconfig; make node-down ends it' \
 	  'make chaos       publications while everything is killed and cut, on seeds 1 to 3 (CHAOS_SEEDS=1..40 runs more)' \
 	  'make soak        hours of it: large model configurations, 200,000 simulated runs, 400 tables against plain SQL, chaos on seeds 1 to 40' \
@@ -73,8 +74,13 @@ e2e-binary:
 	@[ -x "$(CLICKHOUSE_BINARY)" ] || { echo 'e2e-binary: set CLICKHOUSE_BINARY to the path of a clickhouse program' >&2; exit 64; }
 	@$(MAKE) --no-print-directory acceptance
 
+kind-up:
+	@tools/kind-cluster up
+
+kind-down:
+	@tools/kind-cluster down
+
 e2e-kind:
-	@tools/setup kind
 	@tools/e2e-pods --on kind
 
 node:

@@ -18,7 +18,9 @@ jobs:
         clickhouse: ["24.8", "25.8", "26.3", "26.8"]
     steps:
       - uses: actions/checkout@v4
-      # docker, kind, rustup and Python are on the runner.
+      # docker, rustup and Python are on the runner. Go builds kind.
+      - uses: actions/setup-go@v5
+        with: {go-version: "1.26", cache: false}
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - name: Choose the servers
         run: |

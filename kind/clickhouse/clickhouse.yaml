@@ -26,6 +26,14 @@ spec:
     metadata:
       labels: {app: ch}
     spec:
+      # Each worker gets one replica.
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: DoNotSchedule
+          nodeTaintsPolicy: Honor
+          labelSelector:
+            matchLabels: {app: ch}
       securityContext: {runAsUser: 101, runAsGroup: 101, fsGroup: 101}
       containers:
         - name: clickhouse

@@ -22,6 +22,10 @@ spec:
     metadata:
       labels: {app: keeper}
     spec:
+      # The cases stop and drain workers, and there is only one Keeper.
+      nodeSelector: {node-role.kubernetes.io/control-plane: ""}
+      tolerations:
+        - {key: node-role.kubernetes.io/control-plane, effect: NoSchedule}
       securityContext: {runAsUser: 101, runAsGroup: 101, fsGroup: 101}
       containers:
         - name: keeper

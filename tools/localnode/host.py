@@ -68,7 +68,7 @@ def prerequisites():
 
 
 # ---- cgroups ----
-def cgroup_mounts():
+def cgroup_mounts() -> list[Path]:
     """Each hierarchy: several of the old kind, or the one of the new."""
     if (CGROUPS / "cgroup.controllers").exists():
         return [CGROUPS]
@@ -94,7 +94,7 @@ def remove_cgroups(within=15):
         remove_cgroup(mount / NAME, within)
 
 
-def remove_cgroup(own, within=15):
+def remove_cgroup(own: Path, within: float = 15) -> None:
     """With those in it."""
     until = time.monotonic() + within
     for folder, _, _ in os.walk(own, topdown=False):

@@ -9,6 +9,23 @@ from pathlib import Path
 
 from host import PACKAGES
 
+LEFT_OUT = shutil.ignore_patterns("__pycache__", "*.pyc")
+
+
+def copy(source: Path, to: Path) -> None:
+    shutil.copytree(source, to, symlinks=True, dirs_exist_ok=True, ignore=LEFT_OUT, copy_function=hard)
+
+
+def hard(source: str | Path, to: str | Path) -> str | Path:
+    """A second name where that is possible: the server is almost a gigabyte."""
+    # A file that is there already may be a second name too, and writing to it would change the first.
+    Path(to).unlink(missing_ok=True)
+    try:
+        os.link(source, to, follow_symlinks=False)
+    except OSError:
+        shutil.copy2(source, to, follow_symlinks=False)
+    return to
+
 
 class Hashed:
     """Counts and hashes what goes through it."""
@@ -42,7 +59,7 @@ def layer(root, out):
                     tar.addfile(info)
 
 
-def archive(root, out, tag, **config):
+def archive(root: Path, out: Path, *tags: str, **config: object) -> None:
     """`config`: what the image's configuration has beside its layer, with the names of OCI: User, Entrypoint, Cmd, Env."""
     with open(out, "w+b") as file:
         # The layer is large, so it is written once: its header follows when the size is known.
@@ -59,7 +76,7 @@ def archive(root, out, tag, **config):
             "rootfs": {"type": "layers", "diff_ids": [f"sha256:{written.hash.hexdigest()}"]},
         }, sort_keys=True).encode()
         name = f"{hashlib.sha256(described).hexdigest()}.json"
-        manifest = json.dumps([{"Config": name, "RepoTags": [tag], "Layers": [head.name]}]).encode()
+        manifest = json.dumps([{"Config": name, "RepoTags": tags, "Layers": [head.name]}]).encode()
         with tarfile.open(mode="w", fileobj=file) as tar:
             for path, data in ((name, described), ("manifest.json", manifest)):
                 info = tarfile.TarInfo(path)

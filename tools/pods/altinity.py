@@ -21,7 +21,7 @@ def snippet(name: str) -> str:
 
 class Node(LocalNode):
     name = "altinity"
-    images = (*LocalNode.images, "altinity")
+    local_images = (*LocalNode.local_images, "altinity")
 
 
 class Bed(Operated):

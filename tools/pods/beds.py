@@ -1,10 +1,9 @@
-"""Where the pods run: the local node with images that are built here, or kind with the official ones. The suite is the same."""
+"""Where the pods run: the local node, or kind. The suite is the same."""
 import json
-import re
 import secrets
-import shutil
 import subprocess
 
+from cluster import Cluster
 from holds import release_all
 from kube import READY_S, ROOT, Kubernetes, run, until
 from members import PODS, Members
@@ -16,13 +15,10 @@ VALUES = ["image.repository=publication-operator", "image.tag=e2e", "image.pullP
           "networkPolicy.enabled=true", "metrics.service.enabled=true", "leaderElection.leaseDurationSeconds=8"]
 
 
-def version_numbers(version: str) -> list[int]:
-    return [int(number) for number in re.findall(r"\d+", version)[:3]]
-
-
 class LocalNode:
     name, members = "pods", "kind/local"
-    images: tuple[str, ...] = ("member", "keeper")
+    images = "local"
+    local_images: tuple[str, ...] = ("member", "keeper")
     # Whether it was started here: nobody else's is taken down.
     ours = False
     kubeconfig = ROOT / "target/node/kubeconfig"
@@ -30,7 +26,8 @@ class LocalNode:
     def up(self) -> None:
         run("tools/node", "up")
         self.ours = True
-        for image in self.images:
+        Kubernetes(self.kubeconfig).kubectl("label", "nodes", "--all", "node-role.kubernetes.io/control-plane=")
+        for image in self.local_images:
             self._image(image)
 
     def operator_image(self) -> None:
@@ -43,7 +40,7 @@ class LocalNode:
         run("tools/node", "import", archive)
 
     @staticmethod
-    def on_node(*command: str) -> str:
+    def on_node(_node: str, *command: str) -> str:
         return run("tools/node", "exec", *command)
 
     @staticmethod
@@ -51,58 +48,10 @@ class LocalNode:
         return subprocess.run(["tools/node", "down"], cwd=ROOT, check=False).returncode
 
 
-class Kind:
-    """Never run by the project so far (docs/internals/testing.md): it needs docker, kind and a registry that has the images."""
-    name, members = "kind", "kind/clickhouse"
-    ours = False
-    kubeconfig = ROOT / "target/kind/kubeconfig"
-    logs = ROOT / "target/kind/logs"
-    cluster, image = "publication", "publication-operator:e2e"
-
-    def up(self) -> None:
-        shutil.rmtree(self.logs, ignore_errors=True)
-        missing = [tool for tool in ("docker", "kind") if shutil.which(tool) is None]
-        if missing:
-            raise RuntimeError(f"missing: {', '.join(missing)}")
-        if self.cluster in run("kind", "get", "clusters").split():
-            raise RuntimeError(f"kind has a cluster named {self.cluster} already. If --keep left it, go on with --again, "
-                               f"or remove it with: kind delete cluster --name {self.cluster}")
-        self.kubeconfig.parent.mkdir(parents=True, exist_ok=True)
-        # Without --retain, kind deletes a node that does not start, and its logs with it.
-        self.ours = True
-        run("kind", "create", "cluster", "--name", self.cluster, "--config", "kind/cluster.yaml", "--kubeconfig", self.kubeconfig,
-            "--retain", "--wait", f"{READY_S}s")
-        self._check_version()
-
-    def _check_version(self) -> None:
-        """Helm would refuse the chart only after the images are pulled and the operator is built."""
-        chart = (ROOT / "charts/publication-operator/Chart.yaml").read_text(encoding="utf-8")
-        needed, = re.findall(r'^kubeVersion: ">=([\d.]+)', chart, re.MULTILINE)
-        found = json.loads(Kubernetes(self.kubeconfig).kubectl("version", "-o", "json"))["serverVersion"]["gitVersion"]
-        if version_numbers(found) < version_numbers(needed):
-            raise RuntimeError(f"kind started Kubernetes {found}, and the chart needs {needed} or newer. "
-                               "Install a newer kind, or give the node a newer image in kind/cluster.yaml")
-
-    def operator_image(self):
-        """That of the Dockerfile."""
-        run("tools/static")
-        run("docker", "build", "-q", "-f", "Dockerfile", "-t", self.image, "target/image")
-        run("kind", "load", "docker-image", "--name", self.cluster, self.image)
-
-    def on_node(self, *command: str) -> str:
-        return run("docker", "exec", f"{self.cluster}-control-plane", *command)
-
-    def down(self) -> int:
-        """Keeps the logs of the node and its pods. The cluster is deleted even if kind cannot export them."""
-        subprocess.run(["kind", "export", "logs", self.logs, "--name", self.cluster], cwd=ROOT, check=False)
-        delete = ["kind", "delete", "cluster", "--name", self.cluster, "--kubeconfig", self.kubeconfig]
-        return subprocess.run(delete, cwd=ROOT, check=False).returncode
-
-
 class Operated(Kubernetes):
     """A Kubernetes cluster that gets the chart's operator."""
 
-    def __init__(self, where: LocalNode | Kind, again: bool) -> None:
+    def __init__(self, where: LocalNode | Cluster, again: bool) -> None:
         super().__init__(where.kubeconfig)
         self.where = where
         where.ours = again
@@ -131,7 +80,7 @@ class Operated(Kubernetes):
 class Bed(Operated):
     """A cluster with two members, one Keeper, and the operator as `helm install --wait` leaves it."""
 
-    def __init__(self, where, again=False):
+    def __init__(self, where: LocalNode | Cluster, again: bool = False) -> None:
         super().__init__(where, again)
         self.members = Members.left() if again else Members()
         if not again:

@@ -9,7 +9,7 @@ from beds import NEWER_FIELD, OPERATOR, SPACE, Bed
 from first_rebuild import first_rebuild
 from holds import Hold
 from kube import OUTCOME_S, READY_S, TOOLS, check, printed, run, until
-from members import PODS, host
+from members import PODS, host, numbered_rows
 from processes import OURS, leader, operators, send_signal
 
 KIND = "clusterpublications.clickhouse.dpone.dev"
@@ -29,6 +29,11 @@ class Publication:
         bed.members.table(self.target, 3, 0)
         bed.members.table(self.candidate, 5, 100)
         self.desired = bed.members.tables(self.target)[0][self.candidate]
+        self.old_rows = bed.members.sql("ch-0", numbered_rows(3, 0))
+        self.new_rows = bed.members.sql("ch-0", numbered_rows(5, 100))
+
+    def rows(self, pod: str) -> str:
+        return self.bed.members.sql(pod, f"SELECT * FROM shop.{self.target} ORDER BY id")
 
     def manifest(self, **spec):
         return {"apiVersion": "clickhouse.dpone.dev/v1alpha1", "kind": "ClusterPublication",
@@ -61,7 +66,7 @@ class Publication:
         members = self.bed.members
         return [
             check("tables by pod", members.tables(self.target), [{self.target: self.desired}] * 2),
-            check("rows by pod", [members.sql(pod, f"SELECT count() FROM shop.{self.target}") for pod in PODS], ["5", "5"]),
+            check("rows by pod", [self.rows(pod) for pod in PODS], [self.new_rows] * 2),
             check("statements in the queue", members.entries(self.target), WHOLE),
         ]
 
@@ -185,11 +190,11 @@ def drained(bed):
     """kubectl drain in the middle of an exchange: the leader goes and hands over, the budget holds the other pod until there is a third"""
     publication = Publication(bed, "drained")
     hold = publication.held()
-    node = bed.get("nodes")["items"][0]["metadata"]["name"]
+    every_node = "--selector=kubernetes.io/hostname"
     # One that was killed a moment ago may still be starting.
     evictable(bed)
     before, led = operators(bed), leader(bed)
-    command = [TOOLS / "kubectl", "drain", node, f"--pod-selector={OURS}", f"--timeout={READY_S}s"]
+    command = [TOOLS / "kubectl", "drain", every_node, f"--pod-selector={OURS}", f"--timeout={READY_S}s"]
     with subprocess.Popen(command, env=bed.env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as drain:
         try:
             said = []
@@ -202,7 +207,7 @@ def drained(bed):
             left = sorted(set(before) & set(operators(bed)))
             seen = [check("pods that the budget kept", len(left), 1)]
         finally:
-            bed.kubectl("uncordon", node)
+            bed.kubectl("uncordon", every_node)
         # It tries again until the new pod is ready.
         said.append(drain.communicate()[0])
     seen.append(check(f"exit code of the drain ({''.join(said[-1:]).strip().splitlines()[-1:]})", drain.returncode, 0))

@@ -47,7 +47,7 @@ def printed(page: str, after: str) -> str:
 
 
 class Kubernetes:
-    def __init__(self, kubeconfig):
+    def __init__(self, kubeconfig: Path) -> None:
         self.kubeconfig = kubeconfig
         # Caches and settings of kubectl and helm stay beside it.
         home = kubeconfig.parent / "home"

@@ -17,6 +17,10 @@ def host(pod: str) -> str:
     return f"{pod}.ch.clickhouse.svc.cluster.local"
 
 
+def numbered_rows(rows: int, start: int) -> str:
+    return f"SELECT number + {start}, toString(number) FROM numbers({rows})"
+
+
 class Members:
     def __init__(self, password=None, admin=None):
         self.password, self.admin = password or secrets.token_hex(16), admin or secrets.token_hex(16)
@@ -66,7 +70,7 @@ class Members:
     def table(self, name: str, rows: int, start: int) -> None:
         """On both replicas, with the same rows."""
         self.sql("ch-0", f"CREATE TABLE shop.{name} ON CLUSTER main (id UInt64, value String) ENGINE = ReplicatedMergeTree ORDER BY id")
-        self.sql("ch-0", f"INSERT INTO shop.{name} SELECT number + {start}, toString(number) FROM numbers({rows})")
+        self.sql("ch-0", f"INSERT INTO shop.{name} {numbered_rows(rows, start)}")
         self.everywhere(f"SYSTEM SYNC REPLICA shop.{name}")
 
     def tables(self, target: str) -> list[dict[str, str]]:

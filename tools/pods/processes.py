@@ -19,5 +19,6 @@ def leader(bed: Bed, after: str | None = None) -> str:
 
 
 def send_signal(bed: Bed, namespace: str, pod: str, signal: str) -> None:
-    container = bed.get("pod", pod, "-n", namespace)["status"]["containerStatuses"][0]["containerID"].removeprefix("containerd://")
-    bed.where.on_node("ctr", "-n", "k8s.io", "tasks", "kill", "-s", signal, container)
+    found = bed.get("pod", pod, "-n", namespace)
+    container = found["status"]["containerStatuses"][0]["containerID"].removeprefix("containerd://")
+    bed.where.on_node(found["spec"]["nodeName"], "ctr", "-n", "k8s.io", "tasks", "kill", "-s", signal, container)
