@@ -4,7 +4,7 @@ export CARGO_TERM_COLOR ?= auto
 # A missing program or an unreachable registry is named before anything is built, also with `make -j`.
 .NOTPARALLEL:
 
-.PHONY: help prerequisites demo test test-share test-full acceptance e2e-binary kind-up kind-down e2e-kind e2e-pods node node-down chaos soak mutants lint rules crds chart tools build image bench clean-tools
+.PHONY: help prerequisites demo test test-share test-full acceptance e2e-binary kind-up kind-down e2e-kind e2e-pods node node-down chaos soak mutants lint rules crds chart tools build image install bench clean-tools
 
 help:
 	@printf '%s\n' \
@@ -16,13 +16,14 @@ help:
 	  'make test-full   every suite at full size, with acceptance on both server lines, plus planted bugs, mutants, the image, the upgrade, Airflow and dlt (PART=model runs one part)' \
 	  'make acceptance  every scenario and field case on both server lines; writes target/acceptance-report.json' \
 	  'make e2e-binary  make acceptance on your own server, CLICKHOUSE_BINARY=/path/to/clickhouse' \
-	  'make e2e-pods    the operator and a cluster as pods of a local node, then under the Altinity operator (root; Linux with namespaces)' \
-	  'make e2e-kind    the first half of that on kind: the official images where Docker runs, and otherwise or with IMAGES=local images that are assembled here' \
+	  'make e2e-kind    the operator and ClickHouse as pods of kind: the official images where Docker runs, and otherwise or with IMAGES=local images that are assembled here' \
+	  'make e2e-pods    that on the local images, and then under the Altinity operator on a local node (root; Debian 12)' \
 	  'make node        that node alone, for KUBECONFIG=target/node/kubeconfig; make node-down ends it' \
 	  'make chaos       publications while everything is killed and cut, on seeds 1 to 3 (CHAOS_SEEDS=1..40 runs more)' \
 	  'make soak        hours of it: large model configurations, 200,000 simulated runs, 400 tables against plain SQL, chaos on seeds 1 to 40' \
 	  'make mutants     which changes of the protocol crate no test notices (ONLY="authority/mod.rs" tries one file)' \
 	  'make image       the static binary in an image of its own, IMAGE=name:tag (docs/operations/deployment.md)' \
+	  'make install     builds and pushes IMAGE=registry/name:tag, and installs the chart in the current context of kubectl' \
 	  'make bench       what a publication costs, against the same SQL by hand, and what 10,000 finished ones cost (docs/internals/benchmarks.md)' \
 	  'make lint        rustfmt, clippy, cargo-deny, ruff, mypy, shellcheck, generated files, and the Rust API against each release' \
 	  'make rules       which test proves which rule of the protocol and which case from the field' \
@@ -47,10 +48,14 @@ image:
 	@command -v docker >/dev/null || { echo "image: docker is missing; 'tools/image operator FILE' makes an archive without it" >&2; exit 2; }
 	@docker build --file Dockerfile --tag $(IMAGE) target/image
 
+# The default of IMAGE names no registry, so it is not passed on.
+install:
+	@tools/install $(if $(filter file,$(origin IMAGE)),,'$(IMAGE)')
+
 demo: tools build
 	@case "$(BACKEND)" in \
 	  ''|embedded) exec target/debug/demo ;; \
-	  pods) tools/setup node && tools/e2e-pods --demo ;; \
+	  pods) tools/e2e-pods --demo ;; \
 	  *) echo 'BACKEND is embedded or pods' >&2; exit 64 ;; \
 	esac
 
@@ -90,8 +95,7 @@ node:
 node-down:
 	@tools/node down
 
-e2e-pods: build
-	@tools/setup node
+e2e-pods:
 	@tools/e2e-pods
 	@tools/setup altinity
 	@tools/e2e-pods --on altinity

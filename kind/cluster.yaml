@@ -2,7 +2,7 @@
 kind: Cluster
 apiVersion: kind.x-k8s.io/v1alpha4
 name: publication
-# tools/pods/cluster.py lists the same four ports. Only this machine can reach them.
+# tools/pods/cluster.py lists the same five ports. Only this machine can reach them.
 networking:
   apiServerPort: 30443
 nodes:
@@ -12,5 +12,7 @@ nodes:
       - {containerPort: 30123, hostPort: 30123, listenAddress: 127.0.0.1}
       - {containerPort: 30124, hostPort: 30124, listenAddress: 127.0.0.1}
       - {containerPort: 30181, hostPort: 30181, listenAddress: 127.0.0.1}
+      # This leads to kind/registry.yaml.
+      - {containerPort: 30500, hostPort: 30500, listenAddress: 127.0.0.1}
   - role: worker
   - role: worker

@@ -1,14 +1,16 @@
-"""Where the pods run: the local node, or kind. The suite is the same."""
+"""Where the pods run: kind, or the local node for the Altinity cases."""
 import json
 import secrets
 import subprocess
+from pathlib import Path
 
-from cluster import Cluster
+from cluster import WORKERS, Cluster
 from holds import release_all
 from kube import READY_S, ROOT, Kubernetes, run, until
 from members import PODS, Members
 
 OPERATOR, SPACE = "publication-system", "shop"
+CHART = "charts/publication-operator"
 NEWER_FIELD = "admissionDeadlineSeconds"
 # What a platform would turn on. With a lease this short a killed leader is not waited for long.
 VALUES = ["image.repository=publication-operator", "image.tag=e2e", "image.pullPolicy=Never", "podDisruptionBudget.enabled=true",
@@ -59,10 +61,14 @@ class Operated(Kubernetes):
     def before_case(self) -> None:
         """Undoes what a failed case may have left."""
 
-    def install(self, *options: str) -> None:
+    def apply_crds(self, source: Path = ROOT) -> None:
+        """As docs/operations/upgrade.md says."""
+        self.kubectl("apply", "--server-side", "--force-conflicts", "-f", "-", text=self.helm("show", "crds", source / CHART))
+
+    def install(self, *options: str, source: Path = ROOT) -> None:
         values = [word for value in (*VALUES, *options) for word in ("--set", value)]
         # Helm 4 refuses to install kinds over other ones that somebody else applied.
-        self.helm("upgrade", "--install", "publication-operator", "charts/publication-operator", "--namespace", OPERATOR,
+        self.helm("upgrade", "--install", "publication-operator", source / CHART, "--namespace", OPERATOR,
                   "--create-namespace", "--skip-crds", "--wait", "--timeout", f"{READY_S}s", *values)
 
     def ready(self) -> None:
@@ -80,7 +86,9 @@ class Operated(Kubernetes):
 class Bed(Operated):
     """A cluster with two members, one Keeper, and the operator as `helm install --wait` leaves it."""
 
-    def __init__(self, where: LocalNode | Cluster, again: bool = False) -> None:
+    where: Cluster
+
+    def __init__(self, where: Cluster, again: bool = False) -> None:
         super().__init__(where, again)
         self.members = Members.left() if again else Members()
         if not again:
@@ -109,6 +117,9 @@ class Bed(Operated):
         self.kubectl("apply", "--server-side", "-k", "crds")
 
     def before_case(self) -> None:
+        self.where.docker("start", *WORKERS)
+        self.kubectl("uncordon", *WORKERS)
+        until("both replicas answer", lambda: self.members.everywhere("SELECT 1"), READY_S)
         release_all(self.members)
 
     def register(self) -> None:

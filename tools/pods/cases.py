@@ -8,67 +8,17 @@ from zoneinfo import ZoneInfo
 from beds import NEWER_FIELD, OPERATOR, SPACE, Bed
 from first_rebuild import first_rebuild
 from holds import Hold
+from installation import installed_by_make
 from kube import OUTCOME_S, READY_S, TOOLS, check, printed, run, until
-from members import PODS, host, numbered_rows
+from last_release import release_replaced
+from members import PODS, host
+from nodes import leader_drained, worker_stopped
 from processes import OURS, leader, operators, send_signal
+from publication import WHOLE, Publication
 
 KIND = "clusterpublications.clickhouse.dpone.dev"
-WHOLE = ["EXCHANGE", "RENAME", "DROP"]
 ACCOUNT = f"system:serviceaccount:{OPERATOR}:publication-operator"
 SCHEDULER = f"system:serviceaccount:{SPACE}:scheduler"
-
-
-class Publication:
-    """Of a table with five rows in place of one with three, both on every member."""
-
-    def __init__(self, bed, name, space=SPACE):
-        # New ones each time: the name of a candidate is single-use.
-        self.bed, self.space, self.name = bed, space, f"{name}-{secrets.token_hex(3)}"
-        self.target = self.name.replace("-", "_")
-        self.candidate = f"{self.target}__pub_1"
-        bed.members.table(self.target, 3, 0)
-        bed.members.table(self.candidate, 5, 100)
-        self.desired = bed.members.tables(self.target)[0][self.candidate]
-        self.old_rows = bed.members.sql("ch-0", numbered_rows(3, 0))
-        self.new_rows = bed.members.sql("ch-0", numbered_rows(5, 100))
-
-    def rows(self, pod: str) -> str:
-        return self.bed.members.sql(pod, f"SELECT * FROM shop.{self.target} ORDER BY id")
-
-    def manifest(self, **spec):
-        return {"apiVersion": "clickhouse.dpone.dev/v1alpha1", "kind": "ClusterPublication",
-                "metadata": {"name": self.name, "namespace": self.space},
-                "spec": {"clusterRef": {"name": "analytics", "namespace": "platform"}, "database": "shop",
-                         "target": self.target, "candidate": self.candidate, "rows": {"exact": 5}, **spec}}
-
-    def start(self, *options, **spec):
-        self.bed.apply(self.manifest(**spec), options=options)
-
-    def held(self):
-        """Starts it, and returns the hold behind which its EXCHANGE waits in the queue."""
-        hold = Hold(self.bed.members)
-        self.start()
-        self.enqueued("EXCHANGE")
-        return hold
-
-    def enqueued(self, kind):
-        """Waits until that statement is queued, and checks that no server has started it."""
-        until(f"{kind} of {self.target} in the queue", lambda: kind in self.bed.members.entries(self.target) or None)
-        states = f"SELECT status FROM system.distributed_ddl_queue WHERE startsWith(query, '{kind}') AND position(query, '{self.target}') > 0"
-        check(f"the held {kind} by pod", self.bed.members.sql("ch-0", states).split(), ["Inactive"] * 2)
-
-    def succeeded(self):
-        self.bed.kubectl("-n", self.space, "wait", f"clusterpublication/{self.name}", "--for=jsonpath={.status.outcome}=Succeeded",
-                         f"--timeout={OUTCOME_S}s")
-        return self.published()
-
-    def published(self):
-        members = self.bed.members
-        return [
-            check("tables by pod", members.tables(self.target), [{self.target: self.desired}] * 2),
-            check("rows by pod", [self.rows(pod) for pod in PODS], [self.new_rows] * 2),
-            check("statements in the queue", members.entries(self.target), WHOLE),
-        ]
 
 
 def evictable(bed):
@@ -223,8 +173,7 @@ def upgraded(bed):
     publication = Publication(bed, "upgraded")
     hold = publication.held()
     before, stored = operators(bed), specs(bed)
-    # As docs/operations/upgrade.md says.
-    bed.kubectl("apply", "--server-side", "--force-conflicts", "-f", "-", text=bed.helm("show", "crds", "charts/publication-operator"))
+    bed.apply_crds()
     bed.install("env[0].name=E2E", f"env[0].value={publication.name}")
     seen = [check("pods of before", sorted(set(before) & set(operators(bed))), []),
             check("stored objects that changed", [name for name, spec in specs(bed).items() if spec != stored.get(name)], [])]
@@ -348,5 +297,6 @@ def uninstalled(bed):
 
 
 # In this order; the last one ends the operator.
-CASES = (rights, published, commands_in_pod, compare_and_swap, token_found, member_moved, leader_killed, drained, upgraded,
-         password_changed, namespace_deleted, scheduled, first_rebuild, uninstalled)
+CASES = (rights, published, commands_in_pod, compare_and_swap, token_found, member_moved, leader_killed, drained, leader_drained,
+         worker_stopped, upgraded, password_changed, namespace_deleted, scheduled, first_rebuild, release_replaced, installed_by_make,
+         uninstalled)

@@ -13,8 +13,8 @@ from kube import READY_S, ROOT, TOOLS, Kubernetes, run
 
 NAME = "publication"
 CONTROL_PLANE, WORKERS = f"{NAME}-control-plane", (f"{NAME}-worker", f"{NAME}-worker2")
-# kind/cluster.yaml maps these: the API server, the two replicas and Keeper.
-PORTS = (30443, 30123, 30124, 30181)
+# kind/cluster.yaml maps these: the API server, the two replicas, Keeper and the registry of one case.
+PORTS = (30443, 30123, 30124, 30181, 30500)
 STATE = ROOT / "target/kind"
 KUBECONFIG, LOGS = STATE / "kubeconfig", STATE / "logs"
 # The tools, the images, the operator's build and the three nodes together.
@@ -62,6 +62,8 @@ class Cluster:
     # What `tools/setup` installs for the local images, and the nodes that get each of them.
     local_setup: tuple[str, ...] = ("node",)
     local_images: dict[str, tuple[str, ...]] = {"member": WORKERS, "keeper": (CONTROL_PLANE,)}
+    # With None, IMAGES chooses, or else whether a Docker engine answers.
+    wanted_images: str | None = None
     # Whether it was started here, because nobody else's cluster may be taken down.
     ours = False
 
@@ -73,7 +75,7 @@ class Cluster:
     def _choose_images(self) -> str:
         if exists():
             return "local" if own_engine.pid() else "official"
-        return os.environ.get("IMAGES") or ("official" if docker_answers() else "local")
+        return self.wanted_images or os.environ.get("IMAGES") or ("official" if docker_answers() else "local")
 
     def obstacles(self) -> list[str]:
         """Lists what keeps a new cluster from starting, each with its remedy."""
@@ -165,3 +167,8 @@ class Cluster:
         KUBECONFIG.unlink(missing_ok=True)
         say(f"the cluster is gone, and its logs are in {LOGS.relative_to(ROOT)}" if was_up else "no cluster is up")
         return 0
+
+
+class LocalCluster(Cluster):
+    name = "pods"
+    wanted_images = "local"

@@ -22,15 +22,23 @@ REBUILD = ("rebuild", "shop.events", "-n", SPACE, "--order-by", KEY, "--yes")
 
 def first_rebuild(bed: Bed) -> list[str]:
     """helm install, init --apply and rebuild change a key under inserts, as does a manifest with a killed operator; repeats copy nothing"""
-    unregister(bed)
-    bed.helm("uninstall", "publication-operator", "--namespace", OPERATOR, "--wait")
-    try:
+    with unregistered(bed):
         with inserts_into(bed, "events") as seen:
             bed.install()
             command(bed, *INIT)
             seen.append(command(bed, *REBUILD))
         return seen + by_manifest(bed) + repeats(bed)
+
+
+@contextmanager
+def unregistered(bed: Bed) -> Iterator[None]:
+    """Removes the operator and its users, so that a case can install and register it. Afterwards the bed has its own again."""
+    unregister(bed)
+    bed.helm("uninstall", "publication-operator", "--namespace", OPERATOR, "--wait")
+    try:
+        yield
     finally:
+        bed.install()
         unregister(bed)
         bed.register()
         bed.ready()
@@ -99,15 +107,16 @@ def inserts_into(bed: Bed, table: str) -> Iterator[list[str]]:
     rows = writer.result()
     members.everywhere(f"SYSTEM SYNC REPLICA shop.{table}")
     keys = members.everywhere(f"SELECT sorting_key FROM system.tables WHERE database = 'shop' AND name = '{table}'")
-    ids = members.everywhere(f"SELECT count(), arraySort(groupArray(id)) = range({rows}) FROM shop.{table}")
+    written = f"SELECT arraySort(groupArray((number, number % 97))) FROM numbers({rows})"
+    ids = members.everywhere(f"SELECT count(), arraySort(groupArray((id, user_id))) = ({written}) FROM shop.{table}")
     seen += [check(f"key of {table} by pod", keys, [KEY] * 2), check("rows were inserted meanwhile", rows > ROWS, True),
              check("rows by pod, and whether each is there once", ids, [f"{rows}\t1"] * 2)]
 
 
-def apply_rebuild(bed: Bed, name: str) -> None:
+def apply_rebuild(bed: Bed, name: str, target: str = "clicks", **spec: str) -> None:
     bed.apply({"apiVersion": "clickhouse.dpone.dev/v1alpha1", "kind": "TableRebuild", "metadata": {"name": name, "namespace": SPACE},
-               "spec": {"clusterRef": {"name": "analytics", "namespace": "platform"}, "database": "shop", "target": "clicks",
-                        "definition": {"orderBy": KEY}}})
+               "spec": {"clusterRef": {"name": "analytics", "namespace": "platform"}, "database": "shop", "target": target,
+                        "definition": {"orderBy": KEY}, **spec}})
 
 
 def reason_of(bed: Bed, name: str) -> str:

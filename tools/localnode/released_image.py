@@ -1,0 +1,22 @@
+"""Assembles an image of the released operator that tools/released-operator names. That is a debug build, which needs its libraries."""
+
+import os
+import re
+import shutil
+import subprocess
+from pathlib import Path
+
+from host import Refused
+
+
+def released(root: Path) -> tuple[str, dict[str, object]]:
+    """Fills the directory, and returns the image's tag and configuration."""
+    program = os.environ.get("RELEASED_OPERATOR_BIN")
+    if not program:
+        raise Refused("no release is named: run 'tools/released-operator COMMIT tools/image released FILE'")
+    shutil.copy(program, root / "publication-operator")
+    for library in re.findall(r"(/\S+) \(0x", subprocess.check_output(["ldd", program], text=True)):
+        copy = root / library.lstrip("/")
+        copy.parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(library, copy)
+    return "publication-operator:released", {"User": "65532:65532", "Entrypoint": ["/publication-operator"], "Env": ["MALLOC_ARENA_MAX=1"]}
