@@ -15,6 +15,7 @@ from members import PODS, host
 from nodes import leader_drained, worker_stopped
 from processes import OURS, leader, operators, send_signal
 from publication import WHOLE, Publication
+from readme import first_screen
 
 KIND = "clusterpublications.clickhouse.dpone.dev"
 ACCOUNT = f"system:serviceaccount:{OPERATOR}:publication-operator"
@@ -297,6 +298,6 @@ def uninstalled(bed):
 
 
 # In this order; the last one ends the operator.
-CASES = (rights, published, commands_in_pod, compare_and_swap, token_found, member_moved, leader_killed, drained, leader_drained,
-         worker_stopped, upgraded, password_changed, namespace_deleted, scheduled, first_rebuild, release_replaced, installed_by_make,
-         uninstalled)
+CASES = (first_screen, rights, published, commands_in_pod, compare_and_swap, token_found, member_moved, leader_killed, drained,
+         leader_drained, worker_stopped, upgraded, password_changed, namespace_deleted, scheduled, first_rebuild, release_replaced,
+         installed_by_make, uninstalled)

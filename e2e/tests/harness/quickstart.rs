@@ -150,7 +150,10 @@ impl Reader {
         let (mut surprises, mut said) = (Vec::new(), String::new());
         for step in page.steps() {
             match step.language.as_str() {
+                // The manifest of step 3 is for one shard.
+                _ if has_shards && step.text.contains("rates") => {}
                 "text" if has_shards => {}
+                "sql" => said = self.sql(&step.text).await.unwrap(),
                 "text" => surprises.extend(compare(page, &step, &step.text, &said)),
                 language => {
                     assert_eq!(language, "sh");
@@ -262,7 +265,12 @@ async fn follow_the_page(lane: Lane) {
     let surprises = reader.follow_the_quickstart(&mut Page::quickstart()).await;
     assert!(surprises.is_empty(), "{}", surprises.join("\n\n"));
     assert_eq!(reader.cluster.counts("shop", "orders").await.unwrap(), [1200, 1200]);
-    let tables = reader.cluster.sql(0, "SHOW TABLES FROM shop").await.unwrap();
+    for replica in 0..2 {
+        let rates = reader.cluster.sql(replica, "SELECT * FROM shop.rates ORDER BY currency").await.unwrap();
+        assert_eq!(rates.trim(), "CHF\t107\nGBP\t115\nUSD\t86");
+    }
+    the_page_shows_the_cluster_that_init_created(&reader).await;
+    let tables = reader.cluster.sql(0, "SHOW TABLES FROM shop NOT LIKE 'rates'").await.unwrap();
     let tables: Vec<&str> = tables.lines().collect();
     assert_eq!((tables.len(), tables[0]), (3, "orders"), "the new table and the retained ones");
     let mut retained = Vec::new();
@@ -274,7 +282,7 @@ async fn follow_the_page(lane: Lane) {
     let key = "SELECT sorting_key FROM system.tables WHERE database = 'shop' AND name = 'orders'";
     assert_eq!(reader.cluster.sql(1, key).await.unwrap().trim(), "day, id");
     let entries = reader.zookeeper.keeper().ddl_entries().await.unwrap();
-    assert_eq!(count_kind(&entries, "EXCHANGE", None), 2);
+    assert_eq!(count_kind(&entries, "EXCHANGE", None), 3);
 
     let nightly =
         reader.control_plane.kubectl(["get", "cronjobs", "-n", "shop", "-o", "jsonpath={..schedule}"]).await;
@@ -296,4 +304,20 @@ async fn follow_the_page(lane: Lane) {
         matches!(refused, Err(Error::Sql { code: Some(497), .. })),
         "the grants are enforced: {refused:?}"
     );
+}
+
+/// The servers' addresses are left out, because those of the test are proxies.
+async fn the_page_shows_the_cluster_that_init_created(reader: &Reader) {
+    let shown = Page::quickstart().block_with("kind: PublicationCluster").text;
+    let file = reader.work.write("shown.yaml", shown.replace("name: analytics", "name: shown")).unwrap();
+    let with_defaults = ["create", "--dry-run=server", "-f", file.to_str().unwrap()];
+    let created = ["get", "pubc/analytics", "-n", "platform"];
+    let mut specs = Vec::new();
+    for command in [with_defaults, created] {
+        let spec = reader.control_plane.kubectl(command.into_iter().chain(["-o=jsonpath={.spec}"])).await;
+        let mut spec: serde_json::Map<_, _> = serde_json::from_str(&spec.unwrap()).unwrap();
+        spec.retain(|field, _| field != "discovery" && field != "members");
+        specs.push(spec);
+    }
+    assert_eq!(specs[0], specs[1]);
 }

@@ -82,6 +82,10 @@ impl Page {
         self.blocks(|marker| !marker.starts_with("<!-- not run: "))
     }
 
+    pub fn block_with(&self, text: &str) -> Block {
+        self.blocks(|_| true).into_iter().find(|block| block.text.contains(text)).unwrap()
+    }
+
     /// In a guide, a block runs only if it is marked.
     pub fn examples(&self) -> Vec<Block> {
         let is_marker = |line: &str| line.contains("<!-- example");
