@@ -392,6 +392,8 @@ spec:
               message: 'emptyPartitions: needs partitions (T-2): list each id in both'
               rule: has(self.partitions) || !has(self.emptyPartitions)
           status:
+            default:
+              observedGeneration: -1
             description: Progress and result of the publication.
             properties:
               acceptedRetry:

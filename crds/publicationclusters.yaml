@@ -513,6 +513,8 @@ spec:
             - message: 'discovery: both URLs must use https:// when spec.tls is set: change them, or remove spec.tls'
               rule: '!has(self.tls) || !has(self.discovery) || (self.discovery.endpoint.startsWith(''https://'') && self.discovery.memberUrl.startsWith(''https://''))'
           status:
+            default:
+              observedGeneration: -1
             description: Result of the operator's last check of the cluster.
             properties:
               conditions:

@@ -139,6 +139,8 @@ spec:
               message: 'inventoryDigest: is required for decision Rebound and not allowed otherwise (J-4): copy it from the PublicationCluster''s status, or remove it'
               rule: (self.decision == 'Rebound') == has(self.inventoryDigest)
           status:
+            default:
+              observedGeneration: -1
             description: Whether the operator applied the verdict.
             properties:
               conditions:

@@ -126,6 +126,8 @@ spec:
             - message: 'spec: set exactly one of replication and members (V-1): a number of copies per shard, or the replicas by name'
               rule: has(self.replication) != has(self.members)
           status:
+            default:
+              observedGeneration: -1
             description: Where the table is, and where it is going. Replicas are named as in `spec.members`.
             properties:
               bytesToFetch:

@@ -116,14 +116,19 @@ impl Environment {
 
     /// Kubernetes is lost with its operators, and an empty one with the chart takes its place.
     pub async fn rebuild_kubernetes(&mut self) -> Result<()> {
-        for operator in &mut self.operators {
-            operator.kill9().await?;
-        }
-        self.operators.clear();
+        self.kill_operators().await?;
         self.control_plane.kill_api_server().await?;
         self.control_plane = ControlPlane::start(&self.work.subdir("kubernetes-rebuilt")?).await?;
         self.installed = self.control_plane.install_chart(ChartInstall::default()).await?;
         self.operator_kubeconfig = self.control_plane.operator_kubeconfig(&self.installed).await?;
+        Ok(())
+    }
+
+    /// Kills every operator, and no longer expects one to run.
+    pub async fn kill_operators(&mut self) -> Result<()> {
+        for mut operator in std::mem::take(&mut self.operators) {
+            operator.kill9().await?;
+        }
         Ok(())
     }
 

@@ -33,7 +33,8 @@ pub mod rebuild {
         Order, QUERY_PREFIX, Question, Reading, RebuildPort, Reply, Statement, Tally, Writes,
     };
     pub use crate::driver::rebuild::{
-        Memory, Meter, Progress, Readiness, Report, Request, View, Wish, pass, plan, turn_key,
+        Memory, Meter, Progress, Readiness, Report, Request, Success, View, Wish, pass, plan, remember,
+        turn_key,
     };
     pub use crate::observation::mutation::Mutation;
     pub use crate::observation::parts::{Ends, Part, PartFacts, Parts};

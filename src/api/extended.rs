@@ -154,8 +154,17 @@ pub(crate) type DecodeError = serde_path_to_error::Error<serde_json::Error>;
 /// Decoding that names the bad field. A `Deserialize` that reads its input twice cannot pass that on.
 pub(crate) trait Decode: DeserializeOwned {
     fn decode(json: &Value) -> Result<Self, DecodeError> {
-        serde_path_to_error::deserialize(json)
+        serde_path_to_error::deserialize(without_unseen_status(json).as_ref())
     }
+}
+
+/// The default of the CRD counts as no status.
+fn without_unseen_status(json: &Value) -> Cow<'_, Value> {
+    let mut json = Cow::Borrowed(json);
+    if json["status"] == super::unseen_status() {
+        json.to_mut()["status"] = Value::Null;
+    }
+    json
 }
 
 impl Decode for super::PublicationApproval {}
@@ -170,6 +179,8 @@ impl<K: Extensible> Decode for Extended<K> {
         struct Outer<A> {
             spec: A,
         }
+        let json = without_unseen_status(json);
+        let json = json.as_ref();
         let object = serde_path_to_error::deserialize(K::as_released(json).as_ref())?;
         let outer: Outer<K::Additions> = serde_path_to_error::deserialize(json)?;
         Ok(Self::new(object, outer.spec))

@@ -17,6 +17,7 @@ mod schema;
 mod set_schema;
 pub(crate) mod set_tables;
 pub(crate) mod size;
+pub(crate) mod tracking;
 #[allow(unreachable_pub, reason = "KubeSchema derives a copy of each struct in a private module")]
 pub mod v1alpha1;
 pub mod vocabulary;
@@ -83,7 +84,7 @@ pub fn crds() -> Result<Vec<CustomResourceDefinition>, serde_json::Error> {
         TableRebuild::crd(),
     ]
     .into_iter()
-    .map(without_nullable)
+    .map(as_installed)
     .collect()
 }
 
@@ -101,14 +102,24 @@ pub fn is_true(conditions: &[Condition], kind: ConditionType) -> bool {
     conditions.iter().any(|c| c.type_ == kind.as_str() && c.status == "True")
 }
 
-/// An optional field is absent or has a value. Without `nullable` the API server drops an explicit null
-/// and applies the default, so no CEL rule and no reader ever meets one.
-fn without_nullable(crd: CustomResourceDefinition) -> Result<CustomResourceDefinition, serde_json::Error> {
+/// What the API server shows until the operator has written a status. Without it, Helm and other users of kstatus take a
+/// new object for ready.
+pub(crate) fn unseen_status() -> serde_json::Value {
+    serde_json::json!({"observedGeneration": -1})
+}
+
+fn as_installed(crd: CustomResourceDefinition) -> Result<CustomResourceDefinition, serde_json::Error> {
     let mut value = serde_json::to_value(crd)?;
     strip_nullable(&mut value);
+    let status = value.pointer_mut("/spec/versions/0/schema/openAPIV3Schema/properties/status");
+    if let Some(status) = status.filter(|it| it["properties"]["observedGeneration"].is_object()) {
+        status["default"] = unseen_status();
+    }
     serde_json::from_value(value)
 }
 
+/// An optional field is absent or has a value. Without `nullable` the API server drops an explicit null
+/// and applies the default, so no CEL rule and no reader ever meets one.
 fn strip_nullable(value: &mut serde_json::Value) {
     match value {
         serde_json::Value::Object(map) => {

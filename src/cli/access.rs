@@ -3,7 +3,7 @@
 use super::{Failure, proxy};
 use clap::{Args, ValueHint};
 use http::header::{HeaderValue, USER_AGENT};
-use kube::config::{KubeConfigOptions, Kubeconfig};
+use kube::config::{KubeConfigOptions, Kubeconfig, KubeconfigError};
 use kube::{Client, Config};
 use std::env;
 use std::ffi::OsString;
@@ -33,19 +33,18 @@ pub(super) fn stated(asked: Option<&String>) -> Option<String> {
     asked.filter(|name| !name.is_empty()).cloned()
 }
 
-/// One that is broken is no reason to ask another cluster, as in a pod that brings its own.
-fn has_kubeconfig() -> bool {
-    match env::var_os("KUBECONFIG").filter(|files| !files.is_empty()) {
-        Some(files) => env::split_paths(&files).any(|file| says_something(&file)),
-        None => {
-            env::var_os("HOME").is_some_and(|home| says_something(&Path::new(&home).join(".kube/config")))
-        }
+/// Merges the files of `KUBECONFIG`, or reads the default one. As kubectl does, it skips those that are missing or empty. A
+/// broken one is an error, because it is no reason to ask another cluster, as in a pod that brings its own.
+fn default_kubeconfig() -> Result<Option<Kubeconfig>, KubeconfigError> {
+    let files = match env::var_os("KUBECONFIG").filter(|files| !files.is_empty()) {
+        Some(files) => Vec::from_iter(env::split_paths(&files)),
+        None => Vec::from_iter(env::var_os("HOME").map(|home| Path::new(&home).join(".kube/config"))),
+    };
+    let mut merged: Option<Kubeconfig> = None;
+    for file in files.iter().filter(|file| file.metadata().is_ok_and(|found| found.len() > 0)) {
+        merged = Some(merged.unwrap_or_default().merge(Kubeconfig::read_from(file)?)?);
     }
-}
-
-/// An empty one, or `/dev/null`, is none.
-fn says_something(file: &Path) -> bool {
-    file.metadata().is_ok_and(|found| found.len() > 0)
+    Ok(merged)
 }
 
 impl Access {
@@ -65,10 +64,10 @@ impl Access {
             |why: &dyn std::fmt::Display| Failure::from(format!("cannot load the kubeconfig: {why}"));
         let read = match file {
             Some(file) => Some(Kubeconfig::read_from(file).map_err(|e| unusable(&e))?),
-            None if chosen.context.is_some() || has_kubeconfig() => {
-                Some(Kubeconfig::read().map_err(|e| unusable(&e))?)
-            }
-            None => None,
+            None => match default_kubeconfig().map_err(|e| unusable(&e))? {
+                None if chosen.context.is_some() => Some(Kubeconfig::read().map_err(|e| unusable(&e))?),
+                found => found,
+            },
         };
         let mut config = match read {
             Some(read) => {

@@ -2,6 +2,7 @@
 
 use super::credentials::{Asker, connect_rebuild_user};
 use super::{checks, not_admitted, scope, selected_labels};
+use crate::api::tracking::inherited_labels;
 use crate::api::{
     ClusterPublication, ClusterPublicationSpec, Cutover, ExtendedCluster, ExtendedPublication,
     PublicationAdditions, RebuildDefinition, RebuildRef, RebuildRisk, RowExpectation, TableRebuild,
@@ -12,6 +13,7 @@ use crate::clickhouse::rebuild::Servers;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use kube::runtime::reflector::ObjectRef;
 use kube::{Client, ResourceExt};
+use publication_protocol::canonical::{Canonical, Digest};
 use publication_protocol::code::ErrorCode;
 use publication_protocol::finding::Finding;
 use publication_protocol::identity::{CANDIDATE_INFIX, RootId, ServerUuid};
@@ -20,6 +22,7 @@ use publication_protocol::record::Owner;
 use publication_protocol::rule::Rule;
 use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::rebuild::{Readiness, Rebuild, Redesign, Request, Risk, Variant, Wish};
+use serde_json::json;
 use std::collections::BTreeSet;
 
 const PAUSE_SECONDS: u64 = 10;
@@ -70,6 +73,7 @@ pub(crate) fn publication(object: &TableRebuild) -> ExtendedPublication {
         },
     );
     publication.metadata.namespace = object.namespace();
+    publication.metadata.labels = Some(inherited_labels(object)).filter(|it| !it.is_empty());
     let rebuild = Some(RebuildRef { name, uid });
     let additions = PublicationAdditions {
         rebuild,
@@ -119,6 +123,7 @@ pub(crate) fn request(
         wish: Wish::Lift,
         publication: publication.name_any(),
         readiness: Readiness::of(None, None),
+        recreated_as: None,
         databases: Vec::new(),
         workload: None,
         definition: spec.candidate.is_none().then(|| redesign(spec.definition.clone().unwrap_or_default())),
@@ -140,6 +145,17 @@ pub(crate) fn request(
         },
         variant: variant(spec),
     })
+}
+
+/// Two objects with the same digest ask for the same change. The control table stores it, so it must not change (Y-20).
+pub(crate) fn digest(object: &TableRebuild) -> Digest {
+    let (spec, namespace) = (&object.spec, object.namespace());
+    let variant = json!([spec.backfill.is_some(), spec.rebalance]);
+    let mut change =
+        json!([variant, spec.definition, spec.candidate, spec.columns, spec.drop_columns, spec.filter]);
+    change.sort_all_objects();
+    let of_object = Canonical::new("rebuild-spec/v1").maybe(namespace.as_deref()).text(&object.name_any());
+    of_object.text(&change.to_string()).digest()
 }
 
 /// The CRD allows only one of the two fields.
@@ -185,7 +201,7 @@ pub(crate) async fn permit(
     let user_of = |at: usize| cluster.additions().access.get(at)?.rebuild_user.as_ref();
     let user = admitting.iter().find_map(|(at, _)| user_of(*at));
     let user = user.ok_or_else(|| {
-        let message = format!("clusterRef: the access entry for database {database} has no rebuildUser; ask the platform to add one");
+        let message = format!("clusterRef: the access entry for database {database} has no rebuildUser; ask the platform to add one, which `init --rebuilds` does");
         Rule::Y1.blocks(ErrorCode::ReferenceDenied, message)
     })?;
     if request.variant.crosses_shards() && cluster.additions().accept.internal_replication_off {
@@ -216,6 +232,7 @@ pub(crate) fn from_record(record: &Rebuild, root: RootId, wish: Wish) -> Request
         wish,
         publication: record.publication.clone(),
         readiness: Readiness::of(None, None),
+        recreated_as: None,
         databases: Vec::new(),
         workload: None,
         definition: None,

@@ -121,12 +121,12 @@ pub async fn run(settings: Settings) -> Result<(), RunError> {
         () = signal.clone() => return Ok(()),
         () = crds::wait_until_current(&client) => {}
     }
-    let scope = settings.scope;
+    let (scope, name) = (settings.scope, own_name(&client, settings.candidacy.as_ref()));
 
     let Some(candidacy) = settings.candidacy else {
         let term = Term::unlimited();
         metrics.lead(true);
-        let parts = Parts { client, scope, kube_uid, publications, sets, metrics, ready, term };
+        let parts = Parts { client, scope, kube_uid, name, publications, sets, metrics, ready, term };
         work(parts, signal).await;
         return Ok(());
     };
@@ -141,8 +141,17 @@ pub async fn run(settings: Settings) -> Result<(), RunError> {
     let held = candidate.keep();
     let (lost, term) = (held.lost.clone(), Arc::clone(&held.term));
     let stop = future::select(signal, lost.clone()).map(drop).boxed().shared();
-    let parts =
-        Parts { client, scope, kube_uid, publications, sets, metrics: Arc::clone(&metrics), ready, term };
+    let parts = Parts {
+        client,
+        scope,
+        kube_uid,
+        name,
+        publications,
+        sets,
+        metrics: Arc::clone(&metrics),
+        ready,
+        term,
+    };
     let overdue = async {
         lost.clone().await;
         tracing::error!("leadership was lost; this process starts no new work and will exit");
@@ -173,6 +182,13 @@ async fn kube_uid(client: &Client) -> Result<String, RunError> {
     }
 }
 
+/// All processes of one release of the chart share their Lease, and so this name.
+fn own_name(client: &Client, candidacy: Option<&Candidacy>) -> String {
+    let namespace = candidacy.and_then(|it| it.namespace.as_deref()).unwrap_or(client.default_namespace());
+    let name = candidacy.map(|it| it.lease.clone()).or_else(|| std::env::var("HOSTNAME").ok());
+    format!("{namespace}/{}", name.as_deref().unwrap_or("publication-operator"))
+}
+
 /// What is not answered within this time never will be. Watches are begun anew more often than that.
 fn answering(mut kubernetes: kube::Config, within: Duration) -> kube::Config {
     kubernetes.read_timeout = Some(within);
@@ -187,6 +203,7 @@ struct Parts {
     client: Client,
     scope: Scope,
     kube_uid: String,
+    name: String,
     /// Of which the metrics tell.
     publications: (Store<ExtendedPublication>, Writer<ExtendedPublication>),
     sets: (Store<ExtendedSet>, Writer<ExtendedSet>),
@@ -197,7 +214,7 @@ struct Parts {
 
 /// The controllers, until `stop` comes to pass and what is under way has ended.
 async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
-    let Parts { client, scope, kube_uid, publications, sets, metrics, ready, term } = parts;
+    let Parts { client, scope, kube_uid, name, publications, sets, metrics, ready, term } = parts;
     let (publications, publication_writer) = publications;
     let (clusters, cluster_writer) = reflector::store();
     // A second watch of the few clusters: publications wait for what its status says. They read what woke them.
@@ -209,7 +226,11 @@ async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
         client: client.clone(),
         scope: scope.clone(),
         kube_uid,
-        receipts: ReceiptStore::new(client.clone(), watched.clone()),
+        name,
+        receipts: ReceiptStore::new(client.clone(), watched.clone(), {
+            let wake = wake.clone();
+            move |cluster| wake.cluster(cluster)
+        }),
         caches: Caches {
             clusters: watched,
             publications: publications.clone(),

@@ -1,10 +1,13 @@
 //! What every controller is run with.
 
 use super::shared::Shared;
+use crate::kubernetes::events::{event, record};
+use crate::kubernetes::refused::refusal;
 use crate::kubernetes::undecodable::Undecodable;
 use crate::kubernetes::watch::{Watched, changes};
 use futures::{FutureExt, StreamExt};
 use kube::runtime::controller::{Action, Config};
+use kube::runtime::events::{EventType, Recorder, Reporter};
 use kube::runtime::{Controller, predicates, reflector};
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -33,7 +36,14 @@ pub(super) async fn drive<K: Watched, C, F>(
 ) where
     F: Future<Output = kube::Result<Action>> + Send + 'static,
 {
+    let recorder = Recorder::new(shared.client.clone(), Reporter::from("publication-operator"));
     let retry = |object: Arc<K>, error: &kube::Error, _| {
+        // The status may be the very thing that cannot be written (O-3).
+        if let Some(why) = refusal("a write for this object", error) {
+            let (recorder, about) = (recorder.clone(), object.object_ref(&()));
+            let event = event(EventType::Warning, "WriteRefused", "Write", &why.message);
+            tokio::spawn(async move { record(&recorder, &about, event).await });
+        }
         Action::requeue(shared.refused.again_after(object.as_ref(), error))
     };
     controller.run(|object, ctx| caught(reconcile(object, ctx)), retry, ctx).count().await;

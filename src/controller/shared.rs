@@ -33,6 +33,8 @@ pub(crate) struct Shared {
     pub(crate) scope: Scope,
     /// UID of the Kubernetes cluster: that of its kube-system namespace.
     pub(crate) kube_uid: String,
+    /// How a status names this operator to another one.
+    pub(crate) name: String,
     pub(crate) caches: Caches,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) stop: StopFlag,

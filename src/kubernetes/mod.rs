@@ -9,6 +9,7 @@ pub(crate) mod leader;
 pub(crate) mod listed;
 mod merged;
 pub(crate) mod refused;
+pub(crate) mod result;
 pub(crate) mod room;
 pub(crate) mod scope;
 pub(crate) mod undecodable;

@@ -1,14 +1,31 @@
-//! How long to wait after the API server did not take a write. Each pass before it asks every member of a ClickHouse cluster.
+//! What to say, and how long to wait, after the API server did not take a write. Each pass before it asks every member of a ClickHouse cluster.
 
 use crate::environment::now;
 use kube::ResourceExt;
 use parking_lot::Mutex;
+use publication_protocol::code::ErrorCode;
+use publication_protocol::finding::Finding;
+use publication_protocol::rule::Rule;
 use std::collections::HashMap;
 use std::time::Duration;
 
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 /// A pass that fails so long after the pause begins anew: others went well meanwhile.
 const FORGOTTEN_MS: u64 = 60_000;
+
+/// The API server's reason if a role, a policy, a quota or a webhook has refused the write of `what` (O-3).
+pub(crate) fn refusal(what: &str, error: &kube::Error) -> Option<Finding> {
+    let kube::Error::Api(status) = error else { return None };
+    let is_refused = matches!(status.code, 400 | 403 | 413 | 422) || status.message.contains("webhook");
+    // A policy engine gives its reason after several empty lines, and a status keeps only the first line.
+    let reason = Vec::from_iter(status.message.split_whitespace()).join(" ");
+    let message = format!("the Kubernetes API refuses {what}: {reason}");
+    is_refused.then(|| {
+        Rule::O3.blocks(ErrorCode::ReferenceDenied, message).remedied(
+            "Change the policy, the quota or the role that the message names. The operator tries again.",
+        )
+    })
+}
 
 /// Objects whose last write failed, with when and the pause since.
 #[derive(Debug, Default)]

@@ -2,10 +2,15 @@
 
 use super::listed::Listed;
 use super::merged::merged;
+use super::result;
 use super::scope::Scope;
 use super::undecodable::Undecodable;
 use super::watch_backoff::with_backoff;
-use crate::api::{ClusterPublicationStatus, Decode, ExtendedCluster, ExtendedPublication, ExtendedVerdict};
+use super::writes::{Guarded, has_finalizer};
+use crate::api::tracking::TRACKED_BY;
+use crate::api::{
+    ClusterPublicationStatus, Decode, ExtendedCluster, ExtendedPublication, ExtendedVerdict, Outcome,
+};
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
 use k8s_openapi::NamespaceResourceScope;
@@ -45,24 +50,42 @@ impl Pruned for crate::api::PublicationPlan {
 impl Pruned for ExtendedPublication {
     /// Of a finished one nothing is read but how and when it ended, and under which facade (B-6). There may be thousands.
     fn prune(&mut self) {
-        if !self.is_finished() {
-            return;
+        let outcome = self.status.as_ref().and_then(|it| it.outcome).filter(|_| self.is_finished());
+        if prune_metadata(self, outcome) {
+            self.status = self.status.take().map(ending);
         }
-        self.metadata.annotations = None;
-        self.status = self.status.take().map(ending);
     }
 }
 
 impl Pruned for crate::api::ExtendedSet {
     fn prune(&mut self) {
-        if !self.is_finished() {
+        let outcome = self.status.as_ref().and_then(|it| it.outcome).filter(|_| self.is_finished());
+        if !prune_metadata(self, outcome) {
             return;
         }
-        self.metadata.annotations = None;
         let Some(status) = &mut self.status else { return };
         status.conditions = Vec::new();
         status.tables.iter_mut().for_each(|row| row.status = ending(std::mem::take(&mut row.status)));
     }
+}
+
+/// It is false for an object that has not finished, or whose whole status is still needed for its annotation (H-4).
+fn prune_metadata<K: Guarded>(object: &mut K, outcome: Option<Outcome>) -> bool {
+    let Some(outcome) = outcome.filter(|it| !awaits_conclusion(object, Some(*it))) else { return false };
+    let is_read = |key: &str| {
+        TRACKED_BY.contains(&key) || (key == result::RESULT_ANNOTATION && outcome == Outcome::Failed)
+    };
+    let annotations = &mut object.meta_mut().annotations;
+    annotations.iter_mut().for_each(|all| all.retain(|key, _| is_read(key)));
+    annotations.take_if(|all| all.is_empty());
+    true
+}
+
+/// Whether a publication or a set that is over still has our finalizer, or has failed under a release that did not annotate it.
+/// One that succeeded under such a release has used up its candidate name, and so cannot run again.
+pub(crate) fn awaits_conclusion<K: Guarded>(object: &K, outcome: Option<Outcome>) -> bool {
+    let stays = object.meta().deletion_timestamp.is_none();
+    has_finalizer(object) || (stays && outcome == Some(Outcome::Failed) && !result::has_result(object))
 }
 
 fn ending(status: ClusterPublicationStatus) -> ClusterPublicationStatus {

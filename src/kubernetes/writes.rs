@@ -5,6 +5,7 @@
 //! back the witness of another one (C-14) or the root of a facade (B-6), nor call an operation failed that was dispatched
 //! meanwhile.
 
+use super::result;
 use super::written::Written;
 use crate::api::{ExtendedCluster, ExtendedPublication, FINALIZER, IN_USE_FINALIZER};
 use kube::api::{Patch, PatchParams};
@@ -60,6 +61,11 @@ impl Version {
 
     fn get(&self) -> Option<String> {
         self.last.lock().version.clone()
+    }
+
+    /// The status as the pass has read it, or written it last.
+    fn status(&self) -> Value {
+        self.last.lock().content["status"].clone()
     }
 
     fn set<K: Resource + Serialize>(&self, object: &K) {
@@ -167,7 +173,11 @@ pub(crate) fn has_finalizer<K: Guarded>(object: &K) -> bool {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Finalizer {
     Add,
+    /// Adds it, and notes the object's UID, so that a restored copy can be told from a new object (Y-20).
+    Begin,
     Remove,
+    /// Removes it, and notes the final status of an object that stays (H-4).
+    Conclude,
 }
 
 /// Adds or removes our finalizer, keeping everybody else's: a list of finalizers can only be replaced as a whole, so it
@@ -186,21 +196,39 @@ where
 {
     let mut finalizers: Vec<&str> =
         object.finalizers().iter().map(String::as_str).filter(|f| *f != K::FINALIZER).collect();
-    if what == Finalizer::Add {
-        finalizers.push(K::FINALIZER);
-    }
-    let api: Api<K> = Api::namespaced(client.clone(), &object.namespace().unwrap_or_default());
+    let adds = matches!(what, Finalizer::Add | Finalizer::Begin);
+    finalizers.extend(adds.then_some(K::FINALIZER));
     let over = version.get().or_else(|| object.resource_version());
-    let patch = json!({"metadata": {"finalizers": finalizers, "uid": object.uid(), "resourceVersion": over}});
-    match api.patch(&object.name_any(), &PatchParams::default(), &Patch::Merge(&patch)).await {
+    let mut metadata = json!({"finalizers": finalizers, "resourceVersion": over});
+    match what {
+        Finalizer::Begin => metadata["annotations"] = result::annotations(object, None),
+        Finalizer::Conclude if object.meta().deletion_timestamp.is_none() => {
+            metadata["annotations"] = result::annotations(object, Some(&version.status()));
+        }
+        _ => {}
+    }
+    match patch_metadata(client, object, metadata).await {
         // Gone already: that is what removing the finalizer was for.
-        Err(kube::Error::Api(status)) if status.code == 404 && what == Finalizer::Remove => Ok(()),
+        Err(kube::Error::Api(status)) if status.code == 404 && !adds => Ok(()),
         Err(error) => Err(error),
         Ok(written) => {
             version.set(&written);
             Ok(())
         }
     }
+}
+
+/// Merges these fields into the metadata. It fails on a successor of the same name.
+pub(super) async fn patch_metadata<K>(client: &Client, object: &K, mut metadata: Value) -> kube::Result<K>
+where
+    K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>
+        + Clone
+        + DeserializeOwned
+        + std::fmt::Debug,
+{
+    metadata["uid"] = object.uid().into();
+    let api: Api<K> = Api::namespaced(client.clone(), &object.namespace().unwrap_or_default());
+    api.patch(&object.name_any(), &PatchParams::default(), &Patch::Merge(json!({"metadata": metadata}))).await
 }
 
 #[cfg(test)]

@@ -76,7 +76,7 @@ impl Design<'_> {
     pub(crate) async fn check_matches(&self, session: &Session, target: &Target) -> Result<()> {
         let differs = |option: &str, present: &str| {
             Err(Error::Refused(format!(
-                "{option} only defines a new table, and {} exists with {present}. Repeat that or leave the option out. To change the table, run `publication-operator rebuild` with {option}",
+                "{option} only defines a new table, and {0} exists with {present}. Repeat that or leave the option out. To change the table, run `publication-operator rebuild {0}` with {option}",
                 target.shown()
             )))
         };

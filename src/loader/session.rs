@@ -6,6 +6,7 @@ use super::target::Column;
 use super::{Error, Result};
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::error::ServerError;
+use crate::clickhouse::transport::settings::CANARY;
 use crate::clickhouse::transport::tls::{TlsMaterial, client_config};
 use base64::Engine as _;
 use http_body_util::combinators::UnsyncBoxBody;
@@ -123,6 +124,8 @@ pub(crate) struct Session {
     authorization: String,
     /// How often a load reports its progress. Unset until one is cut, because nginx refuses more than 4 KB of headers.
     heartbeat: OnceLock<Duration>,
+    /// It is set once the server has shown that the settings in the URL reach it.
+    gets_settings: OnceLock<()>,
 }
 
 /// An error that the server reported.
@@ -173,7 +176,14 @@ impl Session {
             .build(connector);
         let basic =
             base64::engine::general_purpose::STANDARD.encode(format!("{}:{}", login.user, login.password));
-        Ok(Self { http, url, label, authorization: format!("Basic {basic}"), heartbeat: OnceLock::new() })
+        Ok(Self {
+            http,
+            url,
+            label,
+            authorization: format!("Basic {basic}"),
+            heartbeat: OnceLock::new(),
+            gets_settings: OnceLock::new(),
+        })
     }
 
     /// Sends these HTTP parameters with every statement.
@@ -288,7 +298,29 @@ impl Session {
             .map_err(|exception| exception.kind()(exception.message))
     }
 
+    /// Without its settings, a load could skip rows or stop early and still succeed. So the first statement follows a test (B-11).
     async fn send(
+        &self,
+        sql: Body,
+        settings: &[(&str, &str)],
+    ) -> Result<std::result::Result<String, Exception>> {
+        if self.gets_settings.get().is_none() {
+            let test = format!("SELECT getSetting('{}') = {} FORMAT TabSeparated", CANARY.0, CANARY.1);
+            match self.post(text(&test), &[CANARY, ("extremes", "0")]).await? {
+                Ok(answer) if answer.trim() == "0" => {
+                    return Err(Error::Refused(format!(
+                        "a proxy at {} drops the settings in the URL, as chproxy does, and no load is safe without them. Use the URL of a server",
+                        self.label
+                    )));
+                }
+                Ok(_) => self.gets_settings.get_or_init(|| ()),
+                Err(exception) => return Ok(Err(exception)),
+            };
+        }
+        self.post(sql, settings).await
+    }
+
+    async fn post(
         &self,
         sql: Body,
         settings: &[(&str, &str)],

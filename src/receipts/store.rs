@@ -1,9 +1,11 @@
 //! Keeps receipts in the namespace of the PublicationCluster: they outlive the object that they tell of.
 //!
-//! Nothing depends on them: what cannot be kept is said in the log, and the publication's end is told without it.
+//! Nothing depends on them: the log and the cluster's status say what cannot be kept, and the publication ends without it.
 
+use crate::api::tracking::inherited_labels;
 use crate::api::{ClusterPublication, ExtendedCluster};
 use crate::environment::now;
+use crate::kubernetes::refused::refusal;
 use crate::kubernetes::writes::MANAGER;
 use crate::receipts::{config_map_of, list, list_name, listed, name, receipt_in, with};
 use k8s_openapi::api::core::v1::ConfigMap;
@@ -12,9 +14,10 @@ use kube::runtime::reflector::{ObjectRef, Store};
 use kube::{Api, Client, ResourceExt};
 use parking_lot::Mutex;
 use publication_protocol::driver::Report;
+use publication_protocol::finding::Finding;
 use publication_protocol::receipt::{Scene, of_extended};
 use publication_protocol::record::{Extension, Slot};
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -29,11 +32,35 @@ pub(crate) struct ReceiptStore {
     client: Client,
     clusters: Store<ExtendedCluster>,
     lists: Lists,
+    /// Why the API server has refused the last receipt of each PublicationCluster, by its UID (O-3).
+    refusals: Mutex<HashMap<String, Finding>>,
+    /// Has a cluster's status written again.
+    wake: Box<dyn Fn(ObjectRef<ExtendedCluster>) + Send + Sync>,
 }
 
 impl ReceiptStore {
-    pub(crate) fn new(client: Client, clusters: Store<ExtendedCluster>) -> Self {
-        Self { client, clusters, lists: Lists::default() }
+    pub(crate) fn new(
+        client: Client,
+        clusters: Store<ExtendedCluster>,
+        wake: impl Fn(ObjectRef<ExtendedCluster>) + Send + Sync + 'static,
+    ) -> Self {
+        Self { client, clusters, lists: Lists::default(), refusals: Mutex::default(), wake: Box::new(wake) }
+    }
+
+    pub(crate) fn refusal(&self, cluster_uid: &str) -> Option<Finding> {
+        self.refusals.lock().get(cluster_uid).cloned()
+    }
+
+    /// Each receipt has its own name in the message, so only the first refusal and its end are news.
+    fn note(&self, cluster: &ExtendedCluster, result: &kube::Result<()>) {
+        let (uid, mut refusals) = (cluster.uid().unwrap_or_default(), self.refusals.lock());
+        let is_news = match result.as_ref().map_err(|error| refusal("an audit receipt", error)) {
+            Ok(()) => refusals.remove(&uid).is_some(),
+            Err(why) => why.is_some_and(|why| refusals.insert(uid, why).is_none()),
+        };
+        if is_news {
+            (self.wake)(ObjectRef::from_obj(cluster));
+        }
     }
 
     /// Of a pass that ended something, if its operation holds the slot.
@@ -72,12 +99,15 @@ impl ReceiptStore {
         extension: &Extension,
     ) -> kube::Result<()> {
         let found = self.clusters.get(&ObjectRef::<ExtendedCluster>::new(cluster).within(namespace));
-        let max = found.map_or(0, |cluster| cluster.spec.history.receipts_max);
+        let Some(found) = found else { return Ok(()) };
+        let max = found.spec.history.receipts_max;
         let Some(max) = usize::try_from(max).ok().filter(|max| *max > 0) else { return Ok(()) };
         let maps: Api<ConfigMap> = Api::namespaced(self.client.clone(), namespace);
         let list = self.lists.of(namespace, cluster);
         let _one_at_a_time = list.lock().await;
-        put(&maps, cluster, max, scene, extension).await
+        let result = put(&maps, (cluster, &inherited_labels(found.as_ref())), max, scene, extension).await;
+        self.note(&found, &result);
+        result
     }
 }
 
@@ -132,7 +162,7 @@ where
 /// The receipt first, then the list, which says what is over the limit: whoever dies between the two does both again.
 async fn put(
     maps: &Api<ConfigMap>,
-    cluster: &str,
+    (cluster, labels): (&str, &BTreeMap<String, String>),
     max: usize,
     scene: Scene<'_>,
     extension: &Extension,
@@ -142,8 +172,12 @@ async fn put(
     let earlier = earlier.as_ref().and_then(receipt_in);
     let receipt = of_extended(scene, extension, earlier.as_ref());
     let params = PatchParams::apply(MANAGER).force();
+    let labelled = |mut map: serde_json::Value| {
+        labels.iter().for_each(|(key, value)| map["metadata"]["labels"][key] = value.as_str().into());
+        Patch::Apply(map)
+    };
     if earlier.as_ref() != Some(&receipt) {
-        maps.patch(&own, &params, &Patch::Apply(config_map_of(&receipt))).await?;
+        maps.patch(&own, &params, &labelled(config_map_of(&receipt))).await?;
     }
     let before = maps.get_opt(&list_name(cluster)).await?;
     let listed = listed(before.as_ref());
@@ -158,7 +192,7 @@ async fn put(
     }
     if names != listed {
         let next = list(cluster, &names, before.as_ref());
-        maps.patch(&list_name(cluster), &params, &Patch::Apply(next)).await?;
+        maps.patch(&list_name(cluster), &params, &labelled(next)).await?;
     }
     Ok(())
 }

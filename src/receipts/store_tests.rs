@@ -118,7 +118,7 @@ fn name_of(operation: u8) -> String {
 async fn keep_one(maps: &Maps, slot: &Slot, max: usize) -> kube::Result<()> {
     put(
         &maps.api(),
-        "analytics",
+        ("analytics", &BTreeMap::new()),
         max,
         Scene::of_slot(slot, "platform/analytics".into(), "0.1.0", 9),
         &Extension::default(),

@@ -195,6 +195,16 @@ fn a_kubeconfig_or_context_that_is_not_there_is_named() {
 }
 
 #[test]
+fn a_missing_file_in_the_list_of_kubeconfigs_is_skipped() {
+    let work = tempdir().unwrap();
+    let file = write(&work, "kubeconfig", KUBECONFIG).display().to_string();
+    for list in [format!("/nowhere/config:{file}"), format!("{file}:/nowhere/config")] {
+        let output = command(BINARY, &["status", "a"]).env("KUBECONFIG", list).output().unwrap();
+        assert!(err(&output).contains("refused"), "{}", err(&output));
+    }
+}
+
+#[test]
 fn why_nobody_answers_is_said() {
     let work = tempdir().unwrap();
     let file = write(&work, "kubeconfig", KUBECONFIG);

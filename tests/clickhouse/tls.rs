@@ -103,6 +103,39 @@ async fn own_authority_is_trusted_and_no_other() {
     assert_eq!(bootstrap(tls_spec(plain.port, &ours, None)).await, BootstrapOutcome::NotSent);
 }
 
+/// As `openssl req -x509` makes it: with `CA:TRUE`, and without a name for the host. It gives the PEM and its server.
+async fn self_signed(until: i32) -> (Vec<u8>, Server) {
+    let (mut params, key) = (CertificateParams::new(Vec::new()).unwrap(), KeyPair::generate().unwrap());
+    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    params.not_after = rcgen::date_time_ymd(until, 1, 1);
+    let certificate = params.self_signed(&key).unwrap();
+    let key = rustls_pki_types::PrivateKeyDer::try_from(key.serialize_der()).unwrap();
+    let config = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_no_client_auth()
+        .with_single_cert(vec![certificate.der().clone()], key)
+        .unwrap();
+    (certificate.pem().into_bytes(), Server::start_with(success(), Some(Arc::new(config).into())).await)
+}
+
+#[tokio::test]
+async fn a_self_signed_server_is_trusted_while_its_own_certificate_is_listed_and_valid() {
+    let ((own, server), (other, _), (old, expired)) =
+        (self_signed(4096).await, self_signed(4096).await, self_signed(2001).await);
+    for (pem, port, outcome) in [
+        (own, server.port, BootstrapOutcome::Answered(None)),
+        (other, server.port, BootstrapOutcome::NotSent),
+        (old, expired.port, BootstrapOutcome::NotSent),
+    ] {
+        let tls = TlsMaterial { ca_pem: Some(pem), client: None };
+        assert_eq!(
+            bootstrap(ConnectionSpec { tls, ..spec(&format!("https://127.0.0.1:{port}")) }).await,
+            outcome
+        );
+    }
+}
+
 // proves: B-2
 #[tokio::test]
 async fn a_read_says_what_is_wrong_with_tls() {

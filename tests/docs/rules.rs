@@ -17,16 +17,16 @@ fn ids() -> BTreeSet<&'static str> {
 fn every_rule_of_the_protocol_has_one_line() {
     let sections = [
         ("A", 8),
-        ("B", 10),
+        ("B", 11),
         ("C", 14),
         ("D", 6),
         ("E", 2),
         ("F", 3),
-        ("G", 5),
-        ("H", 3),
+        ("G", 6),
+        ("H", 4),
         ("J", 5),
         ("N", 9),
-        ("O", 2),
+        ("O", 3),
         ("P", 7),
         ("Q", 5),
         ("R", 8),
@@ -36,7 +36,7 @@ fn every_rule_of_the_protocol_has_one_line() {
         ("V", 4),
         ("W", 5),
         ("X", 6),
-        ("Y", 19),
+        ("Y", 20),
     ];
     let mut wanted: BTreeSet<String> = ["E", "F", "H", "api"].map(str::to_owned).into();
     wanted.extend(sections.iter().flat_map(|(s, count)| (1..=*count).map(move |n| format!("{s}-{n}"))));

@@ -78,10 +78,12 @@ spec:
               reason: FieldValueForbidden
               rule: self == oldSelf
           status:
+            default:
+              observedGeneration: -1
             description: Whether the approval matches its publication.
             properties:
               conditions:
-                description: '`Accepted`. When it is false, its reason is `Stale` or `ReferenceNotFound`.'
+                description: '`Accepted`. When it is false, its reason is `Stale` or `ReferenceNotFound`. Until it is true or the publication has succeeded, `Stalled` or `Reconciling` is set too.'
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:

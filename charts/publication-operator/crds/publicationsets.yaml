@@ -374,6 +374,8 @@ spec:
               reason: FieldValueForbidden
               rule: self == oldSelf
           status:
+            default:
+              observedGeneration: -1
             description: Progress and result of the set.
             properties:
               approvalDigest:

@@ -361,6 +361,8 @@ spec:
               message: 'where: a rebalance moves every row (Y-18): leave out where, and filter the rows with a rebuild of its own'
               rule: '!has(self.where) || !has(self.rebalance)'
           status:
+            default:
+              observedGeneration: -1
             description: Progress and result. Bytes are uncompressed, and are summed over the shards.
             properties:
               bytesCopied:
@@ -509,6 +511,10 @@ spec:
                 description: The `metadata.generation` that this status describes.
                 format: int64
                 type: integer
+              operator:
+                description: 'The operator that has written this status: the namespace and name of its Lease, or of its pod if it has no leader election.'
+                maxLength: 320
+                type: string
               outcome:
                 description: Result of the publication. `Succeeded` and `Failed` are final. `Blocked` means that the operator stopped for safety, and can still change. Absent while the publication runs or waits.
                 enum:

@@ -138,6 +138,10 @@ rules:
   - apiGroups: [clickhouse.dpone.dev]
     resources: [publicationclusters, clusterpublications, publicationsets]
     verbs: [get, patch]
+  # The annotation that keeps a restored one from running again.
+  - apiGroups: [clickhouse.dpone.dev]
+    resources: [publicationverdicts, publicationprunes]
+    verbs: [patch]
   # It creates those that access[].sqlRequests asks for, and deletes finished ones.
   - apiGroups: [clickhouse.dpone.dev]
     resources: [clusterpublications, publicationsets]

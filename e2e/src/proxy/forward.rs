@@ -48,6 +48,11 @@ pub(super) async fn carry(
             answer.headers_mut().insert(LOCATION, place.parse().context("redirect")?);
             Ok(answer)
         }
+        Fault::DropSettings => {
+            let answer = forward(upstream, without_settings(request)?, &entry).await?;
+            rule.reach();
+            Ok(answered(&entry, answer))
+        }
         Fault::Divert(other) => {
             let answer = forward(other, request, &entry).await?;
             rule.reach();
@@ -125,6 +130,15 @@ async fn forward(upstream: SocketAddr, request: Request<Bytes>, entry: &Entry) -
             Err(e)
         }
     }
+}
+
+fn without_settings(mut request: Request<Bytes>) -> Result<Request<Bytes>> {
+    const KEPT: [&str; 7] =
+        ["query", "database", "default_format", "compress", "decompress", "extremes", "log_comment"];
+    let is_kept = |pair: &&str| pair.split_once('=').is_some_and(|(name, _)| KEPT.contains(&name));
+    let kept = Vec::from_iter(request.uri().query().unwrap_or_default().split('&').filter(is_kept));
+    *request.uri_mut() = format!("{}?{}", request.uri().path(), kept.join("&")).parse().context("URL")?;
+    Ok(request)
 }
 
 /// Framing belongs to each hop; all else goes through untouched.

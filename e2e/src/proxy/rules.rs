@@ -31,6 +31,8 @@ pub enum Fault {
     StatusAfterEffect(u16),
     /// 307 to this place, never forwarded.
     Redirect(String),
+    /// Forwarded with only those parameters of its URL that chproxy lets through.
+    DropSettings,
     /// Forwarded to another server, as a load balancer would.
     Divert(std::net::SocketAddr),
     /// Answered as ClickHouse answers an error with this code, never forwarded.

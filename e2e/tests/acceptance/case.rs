@@ -15,11 +15,12 @@ pub struct Case {
     pub by_default: bool,
     pub long: bool,
     pub on_foreign_servers: bool,
+    pub needs: Option<&'static str>,
 }
 
 /// A case that runs with its area, in CI's rotation and in `make test-full`.
 pub const fn case(name: &'static str, shape: usize, play: Play) -> Case {
-    Case { name, shape, play, by_default: false, long: false, on_foreign_servers: false }
+    Case { name, shape, play, by_default: false, long: false, on_foreign_servers: false, needs: None }
 }
 
 impl Case {
@@ -32,6 +33,11 @@ impl Case {
     /// minutes, and for one that plays all inputs where the area plays a few.
     pub const fn long(self) -> Self {
         Self { long: true, ..self }
+    }
+
+    /// Runs only if this variable names a program that `tools/setup` does not install.
+    pub const fn needs(self, variable: &'static str) -> Self {
+        Self { needs: Some(variable), ..self }
     }
 
     /// Also runs with `E2E_CLUSTER`. The case must not stop or reconfigure a server or Keeper.

@@ -88,6 +88,9 @@ impl Selection {
         if case.long && !is_named && !is_full_run() {
             return false;
         }
+        if case.needs.is_some_and(|name| variable(name).is_none()) {
+            return false;
+        }
         match self.scope {
             Scope::Default => case.by_default && lane == Lane::V25_8,
             Scope::Remaining if case.by_default => lane == Lane::V24_8,

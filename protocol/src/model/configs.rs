@@ -17,6 +17,8 @@ fn database(name: &'static str) -> Config {
     Config { replicated: true, recovery: true, removal: true, ..base(name) }
 }
 
+pub(super) const ENDS_WITHOUT_CLEANUP: &str = "completed after somebody else dropped the old table";
+
 /// Small enough for a build without optimisation.
 pub(super) fn light() -> Vec<Config> {
     vec![
@@ -58,6 +60,14 @@ pub(super) fn light() -> Vec<Config> {
         },
         Config { faults: 1, busy: true, snapshot: true, coarse: true, ..base("n2_w1_refusals") },
         Config {
+            faults: 1,
+            loader_drops: true,
+            refuse: true,
+            removal: true,
+            coarse: true,
+            ..base("n2_w1_loader_drops")
+        },
+        Config {
             absent_target: true,
             busy: true,
             removal: true,
@@ -71,6 +81,15 @@ pub(super) fn light() -> Vec<Config> {
 pub(super) fn heavy() -> Vec<Config> {
     vec![
         Config { loss: true, crash: true, ..base("n2_w1_loss") },
+        Config {
+            faults: 1,
+            loader_drops: true,
+            split: true,
+            twice: true,
+            loss: true,
+            delay: true,
+            ..base("n2_w1_loader_drops_and_late")
+        },
         Config {
             busy: true,
             refuse: true,

@@ -296,6 +296,9 @@ impl Engine {
         let (record, _) =
             Record::decode_extended(&self.rows.get(row).row).map_err(|e| format!("C-9: {e}"))?;
         self.reached.insert(format!("phase {}", record.phase));
+        if record.phase == crate::phase::Phase::Completed && record.epoch == 1 {
+            self.reached.insert(super::configs::ENDS_WITHOUT_CLEANUP.into());
+        }
         let record = Rc::new(record);
         self.records.insert(row, record.clone());
         Ok(record)

@@ -204,6 +204,21 @@ fn member_steps(steps: &mut Steps<'_>, member: usize) {
         }
     }
     undo(steps, member);
+    loader_drops(steps, member);
+}
+
+/// The loader's DROP is behind the swap in the queue. Where the swap has failed, it takes the new table (G-6).
+fn loader_drops(steps: &mut Steps<'_>, member: usize) {
+    let swap = steps.state.queue.first();
+    if !steps.config.loader_drops || !swap.is_some_and(|it| matches!(it.hosts[member], Exec::Finished(_))) {
+        return;
+    }
+    steps.unfair(Label("the loader drops the candidate's name: member", member, 0), |engine, next| {
+        let mut tables = (*engine.tables.get(next.members[member].tables)).clone();
+        tables.retain(|(name, _)| *name != real::candidate(0));
+        next.members[member].tables = engine.tables.id(tables);
+        Ok(())
+    });
 }
 
 /// K: power loss takes back the last effect that a member acknowledged. A drop is not taken back.

@@ -149,6 +149,8 @@ pub(crate) struct Config {
     pub(crate) twice: bool,
     pub(crate) undo: bool,
     pub(crate) removal: bool,
+    /// The loader drops whatever has the candidate's name, on any member that has run the swap.
+    pub(crate) loader_drops: bool,
     pub(crate) deletion: bool,
     /// C-11: operation 0 is another Kubernetes cluster's. It counts as gone at any time, and goes on working.
     pub(crate) foreign: bool,

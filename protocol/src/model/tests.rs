@@ -35,6 +35,7 @@ fn check(config: &Config) -> Explored {
         .chain(&repair_configs::must_reach(config))
         .chain(&membership::must_reach(config))
         .chain(absence::must_reach(config))
+        .chain(config.loader_drops.then_some(&configs::ENDS_WITHOUT_CLEANUP))
     {
         assert!(found.reached.contains(*end), "{}: {end} was not reached", found.name);
     }

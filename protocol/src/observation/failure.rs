@@ -68,6 +68,9 @@ pub enum ReadFailure {
 }
 
 impl ReadFailure {
+    /// The settings in the request's URL have not reached the server (B-11). No error of ClickHouse has the code 0.
+    pub const SETTINGS_DROPPED: Self = Self::Lacks(0);
+
     /// No usable answer: nothing is known of the server, and it may pass.
     pub fn is_silence(self) -> bool {
         matches!(self, Self::Unavailable | Self::NoAnswer(_))

@@ -68,6 +68,12 @@ pub fn read_failure(endpoint: &str, failure: ReadFailure) -> Finding {
             Rule::B2,
             "the user's profile forbids a setting that the operator sends; allow it on every replica".to_owned(),
         ),
+        ReadFailure::SETTINGS_DROPPED => (
+            Block,
+            CapabilityMissing,
+            Rule::B11,
+            "a proxy drops the settings in the URL, as chproxy does, and no write is safe without them; list each server's own HTTP port".to_owned(),
+        ),
         ReadFailure::Lacks(code) => (
             Block,
             CapabilityMissing,
@@ -129,6 +135,7 @@ fn remedy(failure: ReadFailure) -> Option<&'static str> {
         ReadFailure::BetweenMembers => Some(remedies::BETWEEN_MEMBERS),
         ReadFailure::Forbidden => Some(remedies::PROFILE),
         ReadFailure::KeeperUnavailable => Some(remedies::KEEPER_OUTAGE),
+        ReadFailure::SETTINGS_DROPPED => None,
         ReadFailure::Lacks(_) => Some(remedies::SERVER_LACKS),
         _ => None,
     }

@@ -243,6 +243,12 @@ pub enum Rule {
     Y18,
     #[strum(serialize = "Y-19")]
     Y19,
+    #[strum(serialize = "Y-20")]
+    Y20,
+    #[strum(serialize = "B-11")]
+    B11,
+    #[strum(serialize = "O-3")]
+    O3,
 }
 
 impl Rule {

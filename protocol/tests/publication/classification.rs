@@ -45,6 +45,7 @@ struct Mix {
     pending: usize,
     committed: usize,
     ahead: usize,
+    cleaned: usize,
     unobserved: usize,
     unknown: usize,
     all: usize,
@@ -56,6 +57,7 @@ fn mix(states: &[&MemberState]) -> Mix {
         pending: count(|s| matches!(s, MemberState::Pending)),
         committed: count(|s| matches!(s, MemberState::Committed)),
         ahead: count(|s| matches!(s, MemberState::Retired(_) | MemberState::Cleaned)),
+        cleaned: count(|s| matches!(s, MemberState::Cleaned)),
         unobserved: count(|s| matches!(s, MemberState::Unobserved)),
         unknown: count(|s| matches!(s, MemberState::Unknown(_))),
         all: states.len(),
@@ -95,7 +97,7 @@ fn oracle(phase: Phase, m: &Mix, queue: QueueSummary, drift: bool) -> &'static s
                 "PartialTerminal"
             } else if m.committed == m.all && in_progress {
                 "CommittedPendingReceipt"
-            } else if m.committed == m.all && terminal {
+            } else if (m.committed == m.all || m.cleaned == m.all) && terminal {
                 "Committed"
             } else if m.pending == m.all && failure {
                 "FailedUnchanged"
@@ -123,7 +125,7 @@ fn multisets(states: &[MemberState], n: usize) -> Vec<Vec<&MemberState>> {
     all
 }
 
-// proves: F-1, F, O01
+// proves: F-1, F, G-6, O01
 #[test]
 fn every_phase_mix_and_queue_gives_the_class_of_the_table() {
     let states = states();

@@ -66,6 +66,12 @@ fn a_rebuild_survives_a_crash_at_each_step() {
     run::crash_at_each_step(Task::Rebuild, if number("SEEDS").is_some() { 1 } else { 200 });
 }
 
+// proves: Y-7
+#[test]
+fn a_rebuild_may_be_abandoned_although_its_operator_is_alive() {
+    run::abandon_at_each_step(if number("SEEDS").is_some() { 3 } else { 200 });
+}
+
 // proves: Y-3, Y-8
 #[test]
 fn a_dropped_part_is_noticed_although_a_merge_hides_it() {

@@ -91,6 +91,7 @@ impl Objects {
             wish: self.wish,
             publication: name,
             readiness: self.readiness.clone().unwrap_or_else(|| Readiness::of(None, None)),
+            recreated_as: None,
             expressions: [].into(),
             max_chunk_rows: self.max_chunk_rows,
             max_threads: None,
@@ -198,6 +199,31 @@ impl Operator {
             self.publication.next_ms = now_ms + PUBLICATION_EVERY_MS;
             report.filter(|_| leads).inspect(|report| objects.show(report));
         }
+    }
+}
+
+/// `rebuild --abandon`, run by a person who takes the rebuild's Kubernetes cluster for lost.
+#[derive(Default)]
+pub struct Abandoning(Controller<Memory, Report>);
+
+impl Abandoning {
+    /// One step. It is true when the command has ended.
+    pub fn poll(&mut self, ports: &Ports, objects: &Objects) -> bool {
+        let now_ms = ports.now().boot_ms;
+        let begin = |mut memory: Memory| -> Pass<Memory, Report> {
+            let (ports, request) =
+                (ports.clone(), Request { wish: Wish::Cancel, ..objects.request(ports.task) });
+            Box::pin(async move {
+                let report = pass(&ports, &request, &mut memory).await;
+                (memory, report)
+            })
+        };
+        match self.0.poll(Some(now_ms), begin) {
+            Some(Report::Again(ms, _)) => self.0.next_ms = now_ms + ms,
+            Some(report) => return report == Report::Over,
+            None => {}
+        }
+        false
     }
 }
 

@@ -1,7 +1,7 @@
 //! One seeded run: clients that insert and delete, merges, two operators that crash or hang, servers that restart, and
 //! statements that are lost or late. Then calm, in which the rebuild must end with each row once and no table paused.
 
-use super::operator::{Objects, Operator, key};
+use super::operator::{Abandoning, Objects, Operator, key};
 use super::oracle::{Oracle, check_history, check_the_alarm};
 use super::port::Ports;
 use super::servers::Servers;
@@ -57,6 +57,9 @@ pub struct Run {
     pub oracle: Oracle,
     /// A DELETE or an ALTER has reached the old table after the proof, which no pause prevents.
     pub changed_late: bool,
+    /// The command, while it runs.
+    abandoning: Option<Abandoning>,
+    was_abandoned: bool,
 }
 
 impl Run {
@@ -86,6 +89,8 @@ impl Run {
             own,
             oracle: Oracle { task, ..Oracle::default() },
             changed_late: false,
+            abandoning: None,
+            was_abandoned: false,
         };
         run.ports.with(|world, _| {
             world.others = [key(), turn_key()].map(|key| (key, Vec::new())).into();
@@ -222,6 +227,7 @@ impl Run {
         self.servers_work();
         self.operators[0].poll(&self.ports, &mut self.objects, true);
         self.operators[1].poll(&self.ports, &mut self.objects, false);
+        self.abandoning.take_if(|command| command.poll(&self.ports, &self.objects));
         let is_recorded = self.is_in(&[Stage::Paused, Stage::Sealed, Stage::Lifting]);
         if !self.oracle.deleted_in_the_pause.is_empty() && !is_recorded && !self.is_in(&[Stage::Ended]) {
             self.oracle.deleted_in_the_pause.clear();
@@ -272,7 +278,11 @@ impl Run {
             Some(Some(Ending::Switched { late_rows: Some(0), .. })) if has_stray_mutation => {
                 ("failed audit", NEW)
             }
-            None | Some(Some(Ending::Cancelled)) if self.objects.wish == Wish::Cancel => ("cancelled", OLD),
+            None | Some(Some(Ending::Cancelled))
+                if self.objects.wish == Wish::Cancel || self.was_abandoned =>
+            {
+                ("cancelled", OLD)
+            }
             other => return Err(format!("it has ended as {other:?}")),
         };
         let (task, has_failed_audit) = (self.ports.task, ending == "failed audit");
@@ -367,4 +377,18 @@ pub fn crash_at_each_step(task: Task, every: usize) {
         let reached = run.calm().unwrap_or_else(|why| panic!("{task:?}, killed at step {step}: {why}"));
         assert!(reached.contains("switched"), "{task:?}, killed at step {step}: {reached:?}");
     });
+}
+
+/// Abandons the rebuild while its operator is still at work, at each of its steps that `every` divides.
+pub fn abandon_at_each_step(every: usize) {
+    let mut whole = Run::new(Task::Rebuild, 0);
+    let steps = (0..STEPS).find(|_| whole.step().unwrap()).unwrap();
+    let endings = on_every_core(steps.div_ceil(every) as u64, |point| {
+        let (mut run, step) = (Run::new(Task::Rebuild, 0), point as usize * every);
+        (0..step).for_each(|_| _ = run.step().unwrap());
+        (run.abandoning, run.was_abandoned) = (Some(Abandoning::default()), true);
+        run.calm().unwrap_or_else(|why| panic!("abandoned at step {step}: {why}"))
+    });
+    let reached = BTreeSet::from_iter(endings.into_iter().flatten());
+    assert!(reached.contains("cancelled") && reached.contains("switched"), "{reached:?}");
 }

@@ -80,7 +80,7 @@ pub struct PublicationApprovalStatus {
     /// The `metadata.generation` that this status describes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// `Accepted`. When it is false, its reason is `Stale` or `ReferenceNotFound`.
+    /// `Accepted`. When it is false, its reason is `Stale` or `ReferenceNotFound`. Until it is true or the publication has succeeded, `Stalled` or `Reconciling` is set too.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]

@@ -354,6 +354,10 @@ pub(crate) struct TableRebuildStatus {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("maxProperties" = 256, "additionalProperties" = {"type": "string", "maxLength": 524_288}))]
     pub late_rows_queries: BTreeMap<String, String>,
+    /// The operator that has written this status: the namespace and name of its Lease, or of its pod if it has no leader election.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 320))]
+    pub operator: Option<String>,
     /// When the rebuild ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub completion_time: Option<Time>,

@@ -6,6 +6,7 @@ use crate::api::{ExtendedPublication, TableRebuild};
 use crate::cli::printed::shell_word;
 use crate::cli::submit::{NOT_FINISHED, Stop, note};
 use crate::cluster_access::rebuild::{candidate, publication, variant};
+use crate::kubernetes::result::is_restored;
 use crate::loader::{Candidate, Route};
 use kube::ResourceExt;
 use kube::api::{DeleteParams, Preconditions};
@@ -62,6 +63,14 @@ pub(super) async fn cancel(subject: &Subject<'_>, object: &TableRebuild) -> Resu
     }
     if subject.args.cancel {
         note(&format!("Deleted TableRebuild {name}."));
+    }
+    // Its candidate belongs to the earlier object, whose switch may be under way.
+    if is_restored(object) && object.status.as_ref().is_none_or(|status| status.publication.is_none()) {
+        note(&format!(
+            "It was restored from a backup, and had not taken the table. If its earlier Kubernetes cluster is lost, `{} --abandon` frees the table.",
+            subject.command()
+        ));
+        return Ok(0);
     }
     match drop_candidate(subject, object).await {
         Ok(true) => {}

@@ -110,7 +110,7 @@ pub(in crate::cli) fn overview(object: &TableRebuild) -> String {
 
 /// Says in one line what the rebuild is doing.
 pub(in crate::cli) fn progress(object: &TableRebuild) -> String {
-    match &object.status {
+    match seen(object) {
         None => "The operator has not seen the rebuild yet.".to_owned(),
         Some(status) if status.error.is_some() => step(object, status),
         Some(status) if current(object).is_some_and(|it| is_suspended(it) || awaits_switch(it)) => {
@@ -201,7 +201,7 @@ pub(super) fn tell_object(subject: &Subject<'_>, object: &TableRebuild) -> Resul
 }
 
 pub(in crate::cli) fn document(object: &TableRebuild) -> Value {
-    json!({"namespace": object.namespace(), "name": object.name_any(), "spec": object.spec, "status": object.status})
+    json!({"namespace": object.namespace(), "name": object.name_any(), "spec": object.spec, "status": seen(object)})
 }
 
 async fn watch(subject: &Subject<'_>, object: &mut TableRebuild) -> Result<(), Stop> {
@@ -246,6 +246,11 @@ async fn watch(subject: &Subject<'_>, object: &mut TableRebuild) -> Result<(), S
             Err(stop) => return Err(stop),
         }
     }
+}
+
+/// The status, unless it is the default of the CRD.
+fn seen(object: &TableRebuild) -> Option<&TableRebuildStatus> {
+    object.status.as_ref().filter(|it| json!(it) != crate::api::unseen_status())
 }
 
 /// The status, if it describes the present spec or is final.

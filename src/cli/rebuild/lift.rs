@@ -1,4 +1,5 @@
-//! Y-7: `rebuild --lift` ends a pause by the operator's own rules, from the Keeper record alone.
+//! `rebuild --lift` ends a pause, and `--abandon` the whole rebuild. Both follow the operator's own rules, from the Keeper record
+//! alone (Y-7).
 
 use super::follow::POLL;
 use super::subject::Subject;
@@ -50,7 +51,8 @@ pub(super) async fn lift(subject: &Subject<'_>) -> Result<u8, Stop> {
         Stop::Refused(format!("{} has never been rebuilt on {}", table.name(), table.cluster))
     })?;
     let record = Rebuild::decode(&row).map_err(unread)?;
-    let wish = if is_called_off(subject, &record.owner).await { Wish::Cancel } else { Wish::Lift };
+    let whereabouts = Whereabouts::of(subject, &record.owner).await;
+    let wish = whereabouts.wish(subject, &record)?;
     let (servers, request) =
         (Servers::new(Arc::clone(&cluster.connection)), from_record(&record, slot.root, wish));
     let (mut memory, mut remembered) = (Memory::default(), Remembered::default());
@@ -102,6 +104,10 @@ pub(super) async fn lift(subject: &Subject<'_>) -> Result<u8, Stop> {
             format!("It has its new definition, and the old table is {old_table}.")
         }
         Some(_) => "Its rebuild has ended.".to_owned(),
+        None if whereabouts == Whereabouts::Elsewhere => format!(
+            "Its rebuild belongs to another Kubernetes cluster, and still holds the table. If that cluster is lost, run `{} --abandon`.",
+            subject.command()
+        ),
         None => "Its rebuild continues when an operator runs.".to_owned(),
     };
     if let Some(why) = ending.as_ref().and_then(Ending::finding) {
@@ -115,16 +121,45 @@ pub(super) async fn lift(subject: &Subject<'_>) -> Result<u8, Stop> {
     Ok(0)
 }
 
-/// Whether the object is certainly gone or being deleted. That of another Kubernetes cluster cannot be seen.
-async fn is_called_off(subject: &Subject<'_>, owner: &Owner) -> bool {
-    let api = Api::<TableRebuild>::namespaced(subject.kube.client().clone(), &owner.namespace);
-    let Ok(found) = api.get_opt(&owner.name).await else { return false };
-    match found.filter(|object| object.uid().as_ref() == Some(&owner.uid)) {
-        Some(object) => object.metadata.deletion_timestamp.is_some(),
-        None => {
-            let system =
-                Api::<Namespace>::all(subject.kube.client().clone()).get_metadata("kube-system").await;
-            system.is_ok_and(|system| system.uid().as_ref() == Some(&owner.kube_uid))
+/// What this Kubernetes cluster shows of the object that the record names.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Whereabouts {
+    Here,
+    /// It is certainly gone, or being deleted.
+    CalledOff,
+    /// It is not in this Kubernetes cluster, and may be in another.
+    Elsewhere,
+    Unknown,
+}
+
+impl Whereabouts {
+    async fn of(subject: &Subject<'_>, owner: &Owner) -> Self {
+        let api = Api::<TableRebuild>::namespaced(subject.kube.client().clone(), &owner.namespace);
+        let Ok(found) = api.get_opt(&owner.name).await else { return Self::Unknown };
+        match found.filter(|object| object.uid().as_ref() == Some(&owner.uid)) {
+            Some(object) if object.metadata.deletion_timestamp.is_none() => Self::Here,
+            Some(_) => Self::CalledOff,
+            None => {
+                let namespaces = Api::<Namespace>::all(subject.kube.client().clone());
+                match namespaces.get_metadata("kube-system").await {
+                    Ok(system) if system.uid().as_ref() == Some(&owner.kube_uid) => Self::CalledOff,
+                    _ => Self::Elsewhere,
+                }
+            }
+        }
+    }
+
+    fn wish(self, subject: &Subject<'_>, record: &Rebuild) -> Result<Wish, Stop> {
+        let Owner { namespace, name, .. } = &record.owner;
+        match (self, subject.args.abandon && record.stage != Stage::Ended) {
+            (Self::CalledOff, _) | (Self::Elsewhere, true) => Ok(Wish::Cancel),
+            (_, false) => Ok(Wish::Lift),
+            (Self::Here, true) => Err(Stop::Refused(format!(
+                "TableRebuild {namespace}/{name} exists in this Kubernetes cluster, so nothing was changed. To end it, use --cancel"
+            ))),
+            (Self::Unknown, true) => Err(Stop::Unknown(format!(
+                "cannot read TableRebuild {namespace}/{name}, so nothing was changed. Check your rights in that namespace"
+            ))),
         }
     }
 }

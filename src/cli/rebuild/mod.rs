@@ -53,7 +53,7 @@ const CONTROL: &str = "For a running rebuild";
 #[derive(Debug, clap::Args)]
 #[command(
     group = ArgGroup::new("change").multiple(true).args(["order_by", "partition_by", "engine", "definition", "drop_column", "set", "filter", "undo", "backfill", "rebalance"]),
-    group = ArgGroup::new("control").multiple(true).args(["suspend", "resume", "switch", "cancel", "lift"]).conflicts_with("change"),
+    group = ArgGroup::new("control").multiple(true).args(["suspend", "resume", "switch", "cancel", "lift", "abandon"]).conflicts_with("change"),
     group = ArgGroup::new("pace").multiple(true).args(["accept", "keep_partitions", "max_pause", "max_bytes_per_second", "max_chunk_rows", "max_threads", "manual", "suspend", "resume", "switch"]),
     mut_args = Connection::always,
 )]
@@ -80,7 +80,7 @@ pub(super) struct Args {
     #[arg(long, requires = "change", conflicts_with = "control")]
     dry_run: bool,
     /// Exit once the rebuild runs, instead of following it.
-    #[arg(long, conflicts_with_all = ["timeout", "cancel", "lift"])]
+    #[arg(long, conflicts_with_all = ["timeout", "cancel", "lift", "abandon"])]
     no_wait: bool,
     /// Stop waiting after this long, with exit code 2. The rebuild continues.
     #[arg(long, value_name = "DURATION", value_parser = duration)]
@@ -154,6 +154,9 @@ pub(super) struct Args {
     /// Let inserts in again while no operator runs. Needs the PublicationCluster's Secret.
     #[arg(long, conflicts_with = "pace", help_heading = CONTROL)]
     lift: bool,
+    /// End a rebuild whose Kubernetes cluster is lost, and free the table. A switch that has begun is finished and audited first. Needs the PublicationCluster's Secret.
+    #[arg(long, conflicts_with_all = ["pace", "cancel", "lift"], help_heading = CONTROL)]
+    abandon: bool,
     #[command(flatten)]
     checks: Checks,
     /// When a person must approve the switch.
@@ -180,7 +183,7 @@ async fn rebuild(args: &Args) -> Result<u8, Stop> {
 /// `follows_a_patch` says whether the command goes on to follow a running rebuild whose spec it has changed.
 async fn act(subject: &Subject<'_>, checks: Vec<Value>, follows_a_patch: bool) -> Result<u8, Stop> {
     let args = subject.args;
-    if args.lift {
+    if args.needs_no_object() {
         return subject.kube.unless_interrupted(lift::lift(subject)).await;
     }
     let (name, command) = (subject.table.name(), subject.command());
@@ -240,6 +243,11 @@ impl Args {
             return Err(Stop::Refused(format!("--set: the column {column:?} is given twice")));
         }
         Ok(checks)
+    }
+
+    /// Whether the command works from the Keeper record alone.
+    fn needs_no_object(&self) -> bool {
+        self.lift || self.abandon
     }
 
     fn has_change(&self) -> bool {

@@ -33,7 +33,7 @@ impl<'a> Subject<'a> {
         let rebuilds = match kube.api::<TableRebuild>().list(&ListParams::default()).await {
             Ok(list) => list.items,
             // The Keeper record has all that a lift needs.
-            Err(_) if args.lift => Vec::new(),
+            Err(_) if args.needs_no_object() => Vec::new(),
             Err(kube::Error::Api(status)) if status.code == 404 => {
                 let why = "the TableRebuild CRD is not installed; see docs/operations/upgrade.md";
                 return Err(Stop::Refused(why.to_owned()));
@@ -41,7 +41,7 @@ impl<'a> Subject<'a> {
             Err(error) => return Err(error.into()),
         };
         let mut publications = match named::all(kube.client(), Some(kube.namespace())).await {
-            Err(_) if args.lift => Vec::new(),
+            Err(_) if args.needs_no_object() => Vec::new(),
             all => all?,
         };
         let table = table(args, &kube, &Table::all(&publications, &rebuilds)).await?;
@@ -95,7 +95,7 @@ async fn table(args: &Args, kube: &Kube, known: &BTreeSet<Table>) -> Result<Tabl
     let starts_without_login = args.has_change() && !args.connection.has_login();
     let names = match args.connection.session_for("the candidate is created") {
         _ if starts_without_login => vec![split(name, wanted.database).map_err(Stop::Refused)?],
-        Ok(session) if !args.lift => locate(&session, wanted.database, name).await?,
+        Ok(session) if !args.needs_no_object() => locate(&session, wanted.database, name).await?,
         Err(stop) if args.has_change() => return Err(stop),
         _ => Vec::from_iter(wanted.as_written()),
     };

@@ -76,7 +76,7 @@ impl Task {
 
     /// Starts a rebuild of this kind, unless the command line means the one that the table has.
     async fn run(self, mut args: Args) -> Result<u8, Stop> {
-        let controls = args.suspend || args.resume || args.switch || args.cancel || args.lift;
+        let controls = args.suspend || args.resume || args.switch || args.cancel || args.needs_no_object();
         let has_terms = args.has_change() || args.dry_run || args.approval.is_some() || args.retain.is_some();
         self.imply(&mut args, !controls);
         let checks = args.validated_checks()?;
@@ -84,7 +84,7 @@ impl Task {
         let (kind, name, namespace) = (self.name(), table.name(), kube.namespace());
         match &latest {
             // A pause must end whatever has caused it.
-            _ if args.lift => {}
+            _ if args.needs_no_object() => {}
             Some(last) if command_of(&last.spec) == kind => {
                 let follows = !has_ended(last) && !has_terms && checks.is_empty();
                 self.imply(&mut args, !controls && !follows);

@@ -92,8 +92,15 @@ fn hashable(value: &str, data_type: &str) -> String {
     }
 }
 
-/// `serverUUID()` as text: no byte order to get wrong, and every row says who gave it.
-const SERVER: &str = "toString(serverUUID()) AS server";
+/// Every row says which server gave it, as text so that no byte order can go wrong. If the read has arrived without its
+/// settings, it says [`SETTINGS_DROPPED`] instead (B-11).
+const SERVER: &str =
+    "if(getSetting('handshake_timeout_ms') = 999, toString(serverUUID()), 'no settings') AS server";
+pub(super) const SETTINGS_DROPPED: &str = "no settings";
+
+/// This is 0, or else it fails a write that has arrived without its settings.
+const UNLESS_STRICT: &str =
+    "throwIf(getSetting('handshake_timeout_ms') != 999 OR NOT getSetting('keeper_map_strict_mode'))";
 
 // ---------------------------------------------------------------------------------------------------- statements
 
@@ -156,7 +163,7 @@ fn mutation_of(facade: &str, mutation: &Mutation) -> Sql {
             let texts = [&row.target_key, &row.operation_id, &row.fence_token, &row.phase];
             format!(
                 "INSERT INTO {facade} (target_key, operation_id, fence_token, phase, dispatch_epoch, payload, \
-                 payload_sha256) VALUES ({}, {}, {}, {})",
+                 payload_sha256) VALUES ({}, {} + {UNLESS_STRICT}, {}, {})",
                 literals(texts.map(String::as_str)),
                 row.dispatch_epoch,
                 literal(&row.payload),
@@ -166,7 +173,7 @@ fn mutation_of(facade: &str, mutation: &Mutation) -> Sql {
         Mutation::Update { row, expected } => format!(
             "ALTER TABLE {facade} UPDATE operation_id = {}, fence_token = {}, phase = {}, dispatch_epoch = {}, \
              payload = {}, payload_sha256 = {} WHERE target_key = {} AND _version = {} AND operation_id = {} \
-             AND fence_token = {} AND phase = {}",
+             AND fence_token = {} AND phase = {} AND NOT {UNLESS_STRICT}",
             literal(&row.operation_id),
             literal(&row.fence_token),
             literal(&row.phase),

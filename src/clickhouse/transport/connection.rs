@@ -202,6 +202,9 @@ impl Connection {
     {
         let Answered { first_server, has_other_server, rows } =
             self.transport.read::<T, Answered<C>>(endpoint, sql).await?;
+        if first_server.as_deref() == Some(sql::SETTINGS_DROPPED) {
+            return Err(ReadFailure::SETTINGS_DROPPED);
+        }
         let server = first_server.as_deref().and_then(ServerUuid::parse).ok_or(ReadFailure::Malformed)?;
         if has_other_server {
             return Err(ReadFailure::WrongServer);

@@ -16,7 +16,7 @@ pub(crate) mod long;
 mod meter;
 mod pace;
 pub(super) mod permit;
-pub(super) mod settings;
+pub(crate) mod settings;
 mod silence;
 pub(crate) mod tls;
 pub(super) mod wire;

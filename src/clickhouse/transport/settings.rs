@@ -13,6 +13,9 @@ fn seconds(duration: Duration) -> String {
 /// For the rows of a [`crate::clickhouse::stack::Stack`]. An author's check keeps the profile's value.
 pub(super) const JSON_NUMBERS: (&str, &str) = ("output_format_json_quote_64bit_integers", "0");
 
+/// No profile is likely to have this value, so a query that sees it knows that its settings have arrived (B-11).
+pub(crate) const CANARY: (&str, &str) = ("handshake_timeout_ms", "999");
+
 /// Profile settings that would change the rows, the types or the meaning of a query, each with the server's default. Limits
 /// that throw (memory, rows read, concurrent queries) are the platform's to set, and are not in here.
 const PLAIN_QUERY: &[(&str, &str)] = &[
@@ -61,7 +64,6 @@ pub(in crate::clickhouse) fn read(limit: Duration, ddl_wait: Duration) -> Settin
         ("connections_with_failover_max_tries", "1".into()),
         ("connect_timeout_with_failover_ms", "500".into()),
         ("connect_timeout_with_failover_secure_ms", "1000".into()),
-        ("handshake_timeout_ms", "1000".into()),
         ("receive_timeout", seconds(limit)),
         ("max_execution_time", seconds(limit)),
         // Else a server without Keeper would try on for longer than the read may take.
@@ -103,6 +105,7 @@ pub(in crate::clickhouse) fn mutation(query_id: String) -> Settings {
 
 fn strict() -> Settings {
     vec![
+        (CANARY.0, CANARY.1.into()),
         ("keeper_map_strict_mode", "1".into()),
         ("insert_keeper_max_retries", "0".into()),
         ("insert_keeper_fault_injection_probability", "0".into()),

@@ -2,12 +2,14 @@
 
 use super::publication_of;
 use crate::api::{
-    ClusterPublicationStatus, ConditionType, PublicationApproval, PublicationApprovalStatus, Word, is_true,
+    ClusterPublicationStatus, ConditionType, Outcome, PublicationApproval, PublicationApprovalStatus, Word,
+    is_true,
 };
 use crate::controller::shared::Shared;
 use crate::environment::kube_now;
 use crate::kubernetes::conditions::Conditions;
 use crate::kubernetes::writes::write_status;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt;
 use kube::runtime::controller::Action;
 use publication_protocol::code::ErrorCode;
@@ -78,7 +80,19 @@ fn project(
         }
         Some((_, None)) => c.set(KIND, false, Word::Stale, &format!("{name} is not waiting for an approval")),
     }
-    PublicationApprovalStatus { observed_generation: generation, conditions: c.finish() }
+    let mut conditions = c.finish();
+    // Helm and Flux take an object for ready unless it has one of these two conditions.
+    let has_succeeded = publication.is_some_and(|it| it.outcome == Some(Outcome::Succeeded));
+    if let Some(own) = conditions.first().filter(|it| it.status != "True" && !has_succeeded) {
+        let is_stale = own.reason == Word::Stale.as_str();
+        let kind = if is_stale { ConditionType::Stalled } else { ConditionType::Reconciling };
+        conditions.push(Condition {
+            type_: kind.as_str().to_owned(),
+            status: "True".to_owned(),
+            ..own.clone()
+        });
+    }
+    PublicationApprovalStatus { observed_generation: generation, conditions }
 }
 
 #[cfg(test)]

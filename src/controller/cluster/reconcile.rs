@@ -6,6 +6,7 @@ use super::status::{Examined, project};
 use super::{Context, deletion, observe, perform, requeue};
 use crate::api::{ExtendedCluster, PublicationClusterStatus};
 use crate::controller::log;
+use crate::kubernetes::refused::refusal;
 use crate::kubernetes::writes::apply_status_over;
 use futures::TryFutureExt;
 use kube::runtime::controller::Action;
@@ -39,7 +40,8 @@ async fn steps(object: &ExtendedCluster, ctx: &Context) -> kube::Result<Action> 
     };
 
     let is_unsettled = finding.is_some() || warning.is_some() || progress.loss_is_pending();
-    observed.warning = warning.or(ctx.shared.agenda.request_trouble.get(&cluster.uid)).or(observed.warning);
+    let warning = warning.or(ctx.shared.agenda.request_trouble.get(&cluster.uid));
+    observed.warning = warning.or(ctx.shared.receipts.refusal(&cluster.uid)).or(observed.warning);
     let upkeep = ctx.shared.agenda.told.get(&cluster.uid);
     let examined = Examined { observed, progress, in_use: cluster.in_use.clone(), upkeep };
     let failures = ctx.count_failures(&cluster.uid, is_unsettled);
@@ -54,14 +56,21 @@ async fn report(
     ctx: &Context,
 ) -> kube::Result<PublicationClusterStatus> {
     // The finalizer goes on before the status invites publications. A cluster that was never ready or used needs none.
-    if finding.is_none() || !cluster.in_use.is_free() {
-        deletion::add_finalizer(cluster, ctx).await?;
-    }
+    let needs_finalizer = finding.is_none() || !cluster.in_use.is_free();
+    let added = if needs_finalizer { deletion::add_finalizer(cluster, ctx).await } else { Ok(()) };
+    let refused = match added {
+        Ok(()) => None,
+        Err(error) => match refusal("the finalizer", &error) {
+            Some(why) => Some((why, error)),
+            None => return Err(error),
+        },
+    };
+    let finding = finding.or(refused.as_ref().map(|(why, _)| why));
     let status = project(cluster.object, examined, finding);
     if Some(&status) != cluster.object.status.as_ref() {
         log::settled(finding, "ready for publications");
         apply_status_over(&ctx.shared.client, cluster.object, &status, &cluster.version).await?;
     }
     ctx.remember_examination(&cluster.uid, &cluster.in_use);
-    Ok(status)
+    refused.map_or(Ok(status), |(_, error)| Err(error))
 }

@@ -8,6 +8,7 @@ use crate::cluster_access::no_cluster;
 use crate::cluster_access::placement::request;
 use crate::controller::log;
 use crate::environment::{System, kube_now, now};
+use crate::kubernetes::refused::refusal;
 use crate::kubernetes::writes::write_status;
 use crate::telemetry::metered::{Cas, Metered};
 use futures::TryFutureExt;
@@ -44,7 +45,22 @@ async fn reconciled(object: &TablePlacement, ctx: &Context) -> kube::Result<Acti
     let mut latest = object.clone();
     // Without its object nobody would end the transition, and publications would wait for ever.
     if !object.is_held() && (outcome.state == State::WouldOpen || outcome.open == Some(true)) {
-        latest = patch(ctx, &latest, true, false).await?;
+        latest = match patch(ctx, &latest, true, false).await {
+            Ok(latest) => latest,
+            Err(error) => {
+                if let Some(why) = refusal("the finalizer", &error) {
+                    let outcome = Outcome::unstarted(why, &mut Remembered::default());
+                    write_status(
+                        &shared.client,
+                        object,
+                        &status::project(object, &outcome, kube_now()),
+                        None,
+                    )
+                    .await?;
+                }
+                return Err(error);
+            }
+        };
         outcome = pass(object, ctx, true).await;
     }
     if outcome.state == State::Halted {

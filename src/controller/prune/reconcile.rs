@@ -10,6 +10,7 @@ use crate::controller::log;
 use crate::controller::shared::Shared;
 use crate::environment::kube_now;
 use crate::kubernetes::conditions::cut;
+use crate::kubernetes::result;
 use crate::kubernetes::writes::write_status;
 use kube::ResourceExt;
 use kube::runtime::controller::Action;
@@ -31,8 +32,8 @@ pub(in crate::controller) async fn reconcile(
     request: Arc<PublicationPrune>,
     shared: Arc<Shared>,
 ) -> kube::Result<Action> {
-    if request.status.as_ref().is_some_and(|status| status.completion_time.is_some()) {
-        return Ok(Action::await_change());
+    if let Some(status) = request.status.as_ref().filter(|status| status.completion_time.is_some()) {
+        return result::keep(&shared.client, request.as_ref(), status).await.map(|()| Action::await_change());
     }
     if !shared.caches.ready.is_ready() {
         return Ok(shared.caches.retry());
@@ -45,6 +46,9 @@ pub(in crate::controller) async fn reconcile(
 }
 
 async fn answer(request: &PublicationPrune, shared: &Shared) -> kube::Result<()> {
+    if result::restore(&shared.client, request, &shared.caches.written).await? {
+        return Ok(());
+    }
     let mut status = request.status.clone().unwrap_or_default();
     status.start_time.get_or_insert_with(kube_now);
     write_status(&shared.client, request, &status, None).await?;
@@ -61,7 +65,8 @@ async fn answer(request: &PublicationPrune, shared: &Shared) -> kube::Result<()>
         write_status(&shared.client, request, &status, None).await?;
     }
     status.completion_time = Some(kube_now());
-    write_status(&shared.client, request, &status, None).await.map(drop)
+    write_status(&shared.client, request, &status, None).await?;
+    result::keep(&shared.client, request, &status).await
 }
 
 async fn list(

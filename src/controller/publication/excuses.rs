@@ -2,6 +2,7 @@
 
 use crate::api::{AddedDecision, ExtendedCluster, ExtendedVerdict};
 use crate::controller::shared::Shared;
+use crate::kubernetes::result::is_restored;
 use kube::ResourceExt;
 use publication_protocol::canonical::Digest;
 use publication_protocol::intent::Intent;
@@ -13,6 +14,7 @@ pub(super) fn of(intent: &Intent, cluster: &ExtendedCluster, shared: &Shared) ->
         let spec = &verdict.spec;
         verdict.decision() == Err(AddedDecision::AllowUnreachable)
             && verdict.metadata.deletion_timestamp.is_none()
+            && !is_restored(verdict)
             && (verdict.namespace(), &spec.cluster_ref.name) == (cluster.namespace(), &cluster.name_any())
             && spec.database.as_ref() == Some(&intent.names.database)
             && spec.target.as_ref() == Some(&intent.names.target)

@@ -2,6 +2,7 @@
 //! deletes it: its manifest in Git would make it anew, as the newest of its target, and its candidate is still there.
 
 use super::Context;
+use crate::api::tracking::is_tracked;
 use crate::api::{ClusterPublication, Outcome, PublicationCluster, PublicationSet};
 use kube::api::{DeleteParams, Preconditions};
 use kube::runtime::controller::Action;
@@ -10,20 +11,6 @@ use std::time::Duration;
 
 /// Longest time between two looks at a finished object; a look reads the cache and nothing else.
 const LOOK_EVERY_MAX: Duration = Duration::from_secs(7 * 24 * 3600);
-
-/// The labels and annotations by which Flux and Argo CD track their objects. Argo CD 2 uses the last one by default.
-const TRACKED_BY: [&str; 5] = [
-    "kustomize.toolkit.fluxcd.io/name",
-    "helm.toolkit.fluxcd.io/name",
-    "argocd.argoproj.io/tracking-id",
-    "argocd.argoproj.io/instance",
-    "app.kubernetes.io/instance",
-];
-
-/// The next sync would create such an object again, and that one might be Blocked. It goes when its manifest does.
-fn is_synced_from_git(object: &ClusterPublication) -> bool {
-    object.labels().keys().chain(object.annotations().keys()).any(|key| TRACKED_BY.contains(&key.as_str()))
-}
 
 /// What becomes of an object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -42,7 +29,8 @@ fn expiry(object: &ClusterPublication, ttl_seconds: i64, now_seconds: i64) -> Ex
     let (None, Some(completed)) = (&object.metadata.deletion_timestamp, completed) else {
         return Expiry::Stays;
     };
-    if ttl_seconds <= 0 || is_synced_from_git(object) {
+    // The next sync or upgrade would create a tracked object again, and that one might be Blocked. It goes when its manifest does.
+    if ttl_seconds <= 0 || is_tracked(object) {
         return Expiry::Stays;
     }
     // `history` and `rollback` find retained tables in the status.

@@ -7,8 +7,12 @@ use super::resolve::{Resolved, resolve};
 use super::scheduling::turns::wake_next;
 use super::{Context, expiry, log, pass};
 use crate::api::ExtendedPublication;
+use crate::controller::approval::wake_approvals;
 use crate::environment::now;
-use crate::kubernetes::writes::{Finalizer, Guarded, Version, has_finalizer, set_finalizer};
+use crate::kubernetes::refused::refusal;
+use crate::kubernetes::result;
+use crate::kubernetes::watch::awaits_conclusion;
+use crate::kubernetes::writes::{Finalizer, Guarded, Version, set_finalizer};
 use futures::TryFutureExt;
 use futures::future::join_all;
 use kube::runtime::controller::Action;
@@ -44,6 +48,13 @@ pub(super) trait Subject: Sync {
         ctx: &Context,
         resolved: &[Resolved],
     ) -> impl Future<Output = kube::Result<Conclusion>> + Send;
+    /// Shows a finding that no pass has made.
+    fn show(
+        &self,
+        ctx: &Context,
+        end: End,
+        finding: Finding,
+    ) -> impl Future<Output = kube::Result<()>> + Send;
 }
 
 impl Subject for Input {
@@ -67,6 +78,11 @@ impl Subject for Input {
         log::tell(&self.object, &conclusion.report);
         report(self, ctx, &resolved[0], &conclusion).await?;
         Ok(conclusion)
+    }
+
+    async fn show(&self, ctx: &Context, end: End, finding: Finding) -> kube::Result<()> {
+        let conclusion = Conclusion::of(&self.state, Report::of_nothing(end, vec![finding]));
+        report::write(self, ctx, None, &conclusion).await
     }
 }
 
@@ -93,12 +109,20 @@ pub(crate) async fn reconcile(object: Arc<ExtendedPublication>, ctx: Arc<Context
 
 pub(super) async fn by_stage(subject: &impl Subject, ctx: &Context) -> kube::Result<Action> {
     let whole = subject.whole();
+    let (shared, (object, version)) = (&ctx.shared, subject.stored());
+    if result::restore(&shared.client, object, &shared.caches.written).await? {
+        wake_approvals(&whole.object, shared);
+        subject.tables().iter().for_each(|table| wake_next(&table.object, ctx));
+        return Ok(shared.caches.retry());
+    }
     match whole.stage {
         Stage::New => {
             // The write comes back as a change of the object, which starts the next reconcile.
-            let (object, version) = subject.stored();
-            set_finalizer(&ctx.shared.client, object, Finalizer::Add, version).await?;
-            Ok(Action::await_change())
+            let added = set_finalizer(&shared.client, object, Finalizer::Add, version).await;
+            if let Some(why) = added.as_ref().err().and_then(|error| refusal("the finalizer", error)) {
+                subject.show(ctx, End::Stalled, why).await?;
+            }
+            added.map(|()| Action::await_change())
         }
         Stage::Active => within_limit(whole, ctx, advance(subject, ctx)).await,
         Stage::Finished | Stage::Leaving => {
@@ -165,8 +189,7 @@ pub(crate) async fn end_lost(
         return super::set::end_lost(object, ctx, finding).await;
     }
     let input = Input::new(Arc::clone(object), &ctx.shared.caches.written, now().wall_ms);
-    let conclusion = Conclusion::of(&input.state, Report::of_nothing(End::Failed, vec![finding]));
-    report::write(&input, ctx, None, &conclusion).await?;
+    input.show(ctx, End::Failed, finding).await?;
     // The object's next reconcile removes its finalizer.
     ctx.shared.wake.publication(object);
     wake_next(object, ctx);
@@ -193,13 +216,13 @@ async fn release_slot(input: &Input, ctx: &Context) {
     }
 }
 
-/// Forgets the object and removes our finalizer.
+/// Forgets the object, removes our finalizer, and annotates it with its result.
 async fn let_go(subject: &impl Subject, ctx: &Context) -> kube::Result<Action> {
     subject.tables().iter().for_each(|table| ctx.forget(&table.uid));
     ctx.set_trackers.remove(&subject.whole().uid);
     let (object, version) = subject.stored();
-    if has_finalizer(object) {
-        set_finalizer(&ctx.shared.client, object, Finalizer::Remove, version).await?;
+    if awaits_conclusion(object, subject.whole().status.outcome) {
+        set_finalizer(&ctx.shared.client, object, Finalizer::Conclude, version).await?;
     }
     Ok(Action::await_change())
 }

@@ -6,6 +6,7 @@ use crate::kubernetes::events::{event, record};
 use kube::Resource;
 use kube::runtime::events::{Event, EventType, Recorder};
 use publication_protocol::code::ErrorCode;
+use publication_protocol::rule::Rule;
 use publication_protocol::unstable::rebuild::View;
 
 /// The API server takes no more.
@@ -84,7 +85,10 @@ fn of_end(status: &TableRebuildStatus) -> Event {
     match status.outcome {
         Some(Outcome::Succeeded) => event(EventType::Normal, "Succeeded", "Rebuild", note),
         // Each dry run ends so.
-        _ if status.error.as_ref().is_some_and(|it| it.code == ErrorCode::Superseded.as_str()) => {
+        _ if status.error.as_ref().is_some_and(|it| {
+            it.code == ErrorCode::Superseded.as_str() && it.rule.as_deref() != Some(Rule::Y20.id())
+        }) =>
+        {
             event(EventType::Normal, "Cancelled", "Rebuild", note)
         }
         _ => event(EventType::Warning, "Failed", "Rebuild", note),

@@ -1,5 +1,6 @@
 //! The controller of `TableRebuild` (Y). It has its own watch, so a missing CRD or right stops nothing else.
 
+mod ended;
 mod events;
 mod leftovers;
 mod older_crd;
@@ -8,6 +9,7 @@ mod progress;
 mod ready;
 mod reconcile;
 mod report;
+mod rival;
 pub(super) mod standalone;
 pub(super) mod status;
 
@@ -40,6 +42,7 @@ struct Context {
     shown: PerObject<Option<TableRebuildStatus>>,
     announced: PerObject<events::Announced>,
     undeclared: PerObject<older_crd::Undeclared>,
+    rivals: PerObject<rival::Rival>,
 }
 
 /// Runs until `stop`, and until no pass has writers paused. `paused` gives the clusters whose control table has seen a pause.
@@ -60,6 +63,7 @@ pub(super) async fn run(
         shown: PerObject::default(),
         announced: PerObject::default(),
         undeclared: PerObject::default(),
+        rivals: PerObject::default(),
     });
     let controller = Controller::for_stream(stream, rebuilds)
         .with_config(Config::default().concurrency(CONCURRENCY))

@@ -8,9 +8,11 @@ use crate::cluster_access::rebuild::{from_record, last_root, stored};
 use crate::controller::shared::Shared;
 use kube::runtime::reflector::ObjectRef;
 use kube::{Api, ResourceExt};
+use publication_protocol::code::ErrorCode;
 use publication_protocol::finding::Finding;
 use publication_protocol::record::Owner;
-use publication_protocol::unstable::rebuild::{Memory, Rebuild, Report, Wish, pass, turn_key};
+use publication_protocol::rule::Rule;
+use publication_protocol::unstable::rebuild::{Memory, Rebuild, Report, Request, Wish, pass, turn_key};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -24,6 +26,22 @@ pub(super) async fn is_gone(shared: &Shared, owner: &Owner) -> Option<bool> {
     let api: Api<TableRebuild> = Api::namespaced(shared.client.clone(), &owner.namespace);
     let found = api.get_opt(&owner.name).await.ok()?;
     Some(found.is_none_or(|object| object.uid().as_ref() != Some(&owner.uid)))
+}
+
+/// The report of a rebuild whose target is held by one of another Kubernetes cluster. A lost cluster looks like a slow one, so
+/// only a person ends that rebuild. Its restored copy waits for that, and any other fails as it would beside a local one.
+pub(super) fn held_elsewhere(request: &Request, other: &Rebuild) -> Report {
+    let (Owner { namespace, name, .. }, own, names) = (&other.owner, &request.owner, &request.names);
+    let message = format!(
+        "target: TableRebuild {namespace}/{name} of another Kubernetes cluster holds it; if that cluster is lost, run `publication-operator rebuild {}.{} -n {} --abandon`",
+        names.database, names.target, own.namespace
+    );
+    let why = Rule::Y7.blocks(ErrorCode::AuthorityConflict, message);
+    if (namespace, name) == (&own.namespace, &own.name) || !other.has_begun() {
+        Report::Again(AGAIN.as_secs() * 1_000, Some(why))
+    } else {
+        Report::Refused(why)
+    }
 }
 
 /// Returns when the rebuild that has paused this cluster's tables last has an object, or has lifted its pause.

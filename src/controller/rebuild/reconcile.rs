@@ -1,7 +1,8 @@
 //! One reconcile of a TableRebuild: resolve, run the protocol's pass, and report.
 
 use super::report::Reporter;
-use super::{Context, leftovers, orphan};
+use super::{Context, ended, leftovers, orphan};
+use crate::api::tracking::{is_hook, is_tracked};
 use crate::api::{ConditionType, ExtendedPublication, Outcome, REBUILD_FINALIZER, TableRebuild};
 use crate::clickhouse::rebuild::Servers;
 use crate::cluster_access::credentials::{Asker, connect};
@@ -9,6 +10,8 @@ use crate::cluster_access::{no_cluster, rebuild};
 use crate::controller::log;
 use crate::controller::prune::mentions::mark_pruned;
 use crate::controller::shared::Wakeups;
+use crate::kubernetes::refused::refusal;
+use crate::kubernetes::result;
 use crate::kubernetes::writes::{
     Finalizer, Guarded, MANAGER, Version, has_finalizer, set_finalizer, strict_post,
 };
@@ -48,13 +51,16 @@ async fn reconciled(object: &TableRebuild, ctx: &Context) -> kube::Result<Action
     if !shared.caches.ready.is_ready() || shared.stop.is_set() || shared.caches.written.is_ahead_of(object) {
         return Ok(shared.caches.retry());
     }
+    if result::restore(&shared.client, object, &shared.caches.written).await? {
+        return Ok(shared.caches.retry());
+    }
     let reporter = Reporter::new(object, ctx);
+    // The settings of a restored rebuild that had ended are another object's to restore.
+    if reporter.has_ended() && (!has_finalizer(object) || result::has_result(object)) {
+        return after_the_end(object, ctx, &reporter).await;
+    }
     if !has_finalizer(object) {
-        if !reporter.has_ended() && object.metadata.deletion_timestamp.is_none() {
-            let version = Version::of(object, &shared.caches.written);
-            set_finalizer(&shared.client, object, Finalizer::Add, &version).await?;
-        }
-        return Ok(Action::await_change());
+        return begin(object, ctx, &reporter).await.map(|()| Action::await_change());
     }
     let mut memory = ctx.memory.remove(&uid);
     let mut passes_after_stop = 0;
@@ -84,29 +90,57 @@ async fn reconciled(object: &TableRebuild, ctx: &Context) -> kube::Result<Action
     if report == Report::Halted {
         shared.halt();
     }
-    reporter.show(&view, &report).await?;
     let no_cluster = shared.caches.clusters.get(&rebuild::cluster_of(object)).is_none();
+    let goes_on =
+        matches!(report, Report::Again(..)) && !(no_cluster && object.metadata.deletion_timestamp.is_some());
+    let created = if goes_on { ensure_publication(object, ctx, &view).await } else { Ok(()) };
+    let refused = created.as_ref().err().and_then(|error| refusal("its ClusterPublication", error));
+    reporter.show(&view, &refused.map_or_else(|| report.clone(), |why| Report::Again(0, Some(why)))).await?;
     match report {
-        Report::Again(ms, _) if !(no_cluster && object.metadata.deletion_timestamp.is_some()) => {
-            ensure_publication(object, ctx, &view).await?;
-            Ok(Action::requeue(Duration::from_millis(ms)))
-        }
+        Report::Again(ms, _) if goes_on => created.map(|()| Action::requeue(Duration::from_millis(ms))),
         Report::Halted => Ok(Action::await_change()),
         _ => {
             let api: kube::Api<TableRebuild> =
                 kube::Api::namespaced(shared.client.clone(), &object.namespace().unwrap_or_default());
+            let mut action = Action::await_change();
             if let Some(latest) = api.get_opt(&object.name_any()).await?.filter(|it| it.uid() == object.uid())
             {
                 if no_cluster {
                     leftovers::announce(&ctx.recorder, &latest).await;
                 }
-                let version = Version::of(&latest, &shared.caches.written);
-                set_finalizer(&shared.client, &latest, Finalizer::Remove, &version).await?;
+                action = ended::let_go(&latest, ctx).await?;
             }
             forget(object, ctx);
-            Ok(Action::await_change())
+            Ok(action)
         }
     }
+}
+
+/// Adds the finalizer, or shows why the API server refuses that.
+async fn begin(object: &TableRebuild, ctx: &Context, reporter: &Reporter<'_>) -> kube::Result<()> {
+    if object.metadata.deletion_timestamp.is_some() {
+        return Ok(());
+    }
+    let version = Version::of(object, &ctx.shared.caches.written);
+    let added = set_finalizer(&ctx.shared.client, object, Finalizer::Begin, &version).await;
+    if let Some(why) = added.as_ref().err().and_then(|error| refusal("the finalizer", error)) {
+        reporter.show(&View::default(), &Report::Again(0, Some(why))).await?;
+    }
+    added
+}
+
+/// Some fields of the spec can still change. Whoever waits for the object must then see that its final status stands.
+async fn after_the_end(
+    object: &TableRebuild,
+    ctx: &Context,
+    reporter: &Reporter<'_>,
+) -> kube::Result<Action> {
+    if object.status.as_ref().is_some_and(|it| it.observed_generation != object.metadata.generation) {
+        reporter.show(&View::default(), &Report::Over).await?;
+        forget(object, ctx);
+        return Ok(ctx.shared.caches.retry());
+    }
+    ended::let_go(object, ctx).await
 }
 
 fn forget(object: &TableRebuild, ctx: &Context) {
@@ -114,6 +148,7 @@ fn forget(object: &TableRebuild, ctx: &Context) {
     ctx.memory.remove(&uid);
     ctx.announced.remove(&uid);
     ctx.undeclared.remove(&uid);
+    ctx.rivals.remove(&uid);
     ctx.shared.metrics.rebuild_progress.show(&object.metadata, None);
     ctx.shared.metrics.rebuilds.changed(ctx.shown.remove(&uid).as_ref(), None);
 }
@@ -136,6 +171,8 @@ async fn run(
         Err(_) if is_over => return Ok(Report::Over),
         request => request?,
     };
+    let may_be_recreated = (is_tracked(object) && !is_hook(object)) || result::is_restored(object);
+    request.recreated_as = may_be_recreated.then(|| rebuild::digest(object));
     let publication = ObjectRef::new(&request.publication).within(&request.owner.namespace);
     request.readiness = readiness(shared.caches.publications.get(&publication).as_deref());
     // By itself, a publication that its preflight has blocked looks again only after minutes, while the copy has to keep up.
@@ -194,6 +231,9 @@ async fn run(
                 _ => Report::Again(0, None),
             }
         }
+        Some(Report::Taken(other)) if other.owner.kube_uid != shared.kube_uid => {
+            orphan::held_elsewhere(&request, &other)
+        }
         // The other one may yet end without a copy.
         Some(Report::Taken(other)) if !other.has_begun() => {
             let (namespace, name) = (&other.owner.namespace, &other.owner.name);
@@ -245,6 +285,12 @@ async fn ensure_publication(object: &TableRebuild, ctx: &Context, view: &View) -
         .is_some_and(|it| it.has_begun() && it.ending.is_none() && it.stage != Stage::Ended);
     if !is_open || shared.caches.publications.get(&ObjectRef::from_obj(&publication)).is_some() {
         return Ok(());
+    }
+    // The publication of an earlier rebuild holds this one up until it has seen that its rebuild is over.
+    for other in shared.caches.publications.state() {
+        if other.is_rebuilding() && other.has_target_of(&publication) {
+            shared.wake.publication(&other);
+        }
     }
     let path = ExtendedPublication::url_path(&(), publication.namespace().as_deref());
     let body = serde_json::to_value(&publication).map_err(kube::Error::SerdeError)?;

@@ -4,8 +4,9 @@ use super::{Context, events, status};
 use crate::api::{TableRebuild, TableRebuildStatus};
 use crate::clickhouse::rebuild::Servers;
 use crate::controller::log;
-use crate::environment::kube_now;
+use crate::environment::{kube_now, now};
 use kube::ResourceExt;
+use kube::runtime::reflector::ObjectRef;
 use publication_protocol::identity::Names;
 use publication_protocol::unstable::rebuild::{RebuildPort, Report, SnapshotRequest, Stage, View};
 use std::time::Duration;
@@ -61,7 +62,10 @@ impl<'a> Reporter<'a> {
         let (shared, shown) = (&self.ctx.shared, self.shown());
         let uid = self.object.uid().unwrap_or_default();
         let old = shown.as_ref().or(self.object.status.as_ref());
-        let new = status::project(self.object, old, (view, report), kube_now());
+        let contested = self.contested(view, report);
+        let report = contested.as_ref().unwrap_or(report);
+        let mut new = status::project(self.object, old, (view, report), kube_now());
+        new.operator = Some(shared.name.clone());
         if old != Some(&new) {
             if old.is_none_or(|old| (old.phase, &old.error) != (new.phase, &new.error)) {
                 log::settled(
@@ -81,6 +85,17 @@ impl<'a> Reporter<'a> {
         shared.metrics.rebuild_progress.show(&self.object.metadata, Some(&new));
         self.ctx.shown.set(&uid, Some(new));
         Ok(())
+    }
+
+    /// The report to show instead, if another operator keeps the rebuild from getting on.
+    fn contested(&self, view: &View, report: &Report) -> Option<Report> {
+        let (ctx, uid) = (self.ctx, self.shown().and(self.object.uid())?);
+        let stored = ctx.rebuilds.get(&ObjectRef::from_obj(self.object))?;
+        if let Some(status) = &stored.status {
+            ctx.rivals.update(&uid, |rival| rival.note(&ctx.shared.name, status));
+        }
+        let why = ctx.rivals.get(&uid).finding(&ctx.shared.name, view, now().wall_ms)?;
+        matches!(report, Report::Again(..)).then_some(Report::Again(0, Some(why)))
     }
 
     /// Shows the progress while the pass runs. None if the pass was dropped, which never happens while writers are paused.

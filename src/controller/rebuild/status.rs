@@ -36,6 +36,7 @@ pub(super) fn finding(view: &View, report: &Report) -> Option<Finding> {
             );
             Some(Rule::Y3.blocks(ErrorCode::AuthorityConflict, message))
         }
+        (None, Report::Refused(why)) => Some(why.clone()),
         (None, Report::Halted) => {
             Some(Rule::C4.blocks(ErrorCode::InternalInvariant, "the operator has halted"))
         }
@@ -55,7 +56,8 @@ pub(in crate::controller) fn project(
         return TableRebuildStatus { observed_generation: generation, conditions, ..old };
     }
     let (record, why) = (view.record.as_ref(), finding(view, report));
-    let has_ended = ending(view).is_some() || matches!(report, Report::Over | Report::Taken(_));
+    let has_ended =
+        ending(view).is_some() || matches!(report, Report::Over | Report::Taken(_) | Report::Refused(_));
     let phase = match record.map(|record| record.stage) {
         _ if has_ended => RebuildPhase::Completed,
         // The record could not be read.

@@ -101,7 +101,15 @@ impl<'a> Request<'a> {
         if served.shared.stop.is_set() {
             return Err(Stop::Unread);
         }
-        match Requested::create(&served.shared.client, (self.namespace, &self.name), row, &spec).await {
+        match Requested::create(
+            &served.shared.client,
+            &served.cluster,
+            (self.namespace, &self.name),
+            row,
+            &spec,
+        )
+        .await
+        {
             Ok(()) => Ok(reply::created(format!("{}/{}", self.namespace, self.name))),
             Err(kube::Error::Api(status)) => Err(match status.code {
                 400 | 422 => Stop::Refused(invalid(self.without_preamble(&status.message))),

@@ -1,6 +1,7 @@
 //! The Kubernetes object of a request, of either kind.
 
 use super::spec::Spec;
+use crate::api::tracking::inherited_labels;
 use crate::api::{
     ExtendedCluster, ExtendedPublication, ExtendedSet, FINALIZER, GROUP, REQUEST_TABLE_LABEL, VERSION,
     WITHDRAWN_LABEL, Word,
@@ -95,6 +96,7 @@ impl Requested {
     /// still on its way.
     pub(super) async fn create(
         client: &Client,
+        cluster: &ExtendedCluster,
         (namespace, name): (&str, &str),
         row: &RequestRow,
         spec: &Spec,
@@ -108,6 +110,9 @@ impl Requested {
                 "annotations": {ID_ANNOTATION: printable(&row.id(), 256)},
             },
         });
+        for (key, value) in inherited_labels(cluster) {
+            object["metadata"]["labels"][key] = value.into();
+        }
         if row.withdraw {
             object["metadata"]["labels"][WITHDRAWN_LABEL] = "true".into();
         }

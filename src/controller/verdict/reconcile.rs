@@ -11,9 +11,11 @@ use crate::clickhouse::{Authority, DistributedDdl, MemberCatalog, MemberProcesse
 use crate::cluster_access::credentials::{connect, deadlines};
 use crate::cluster_access::{no_cluster, root};
 use crate::controller::log;
+use crate::controller::shared::Shared;
 use crate::environment::kube_now;
 use crate::environment::{System, now};
 use crate::kubernetes::conditions::{Conditions, is_true};
+use crate::kubernetes::result;
 use crate::kubernetes::writes::write_status;
 use crate::telemetry::metered::{Cas, Metered};
 use futures::TryFutureExt;
@@ -45,16 +47,18 @@ pub(crate) async fn reconcile(object: Arc<ExtendedVerdict>, ctx: Arc<Context>) -
 
 async fn reconciled(object: Arc<ExtendedVerdict>, ctx: Arc<Context>) -> kube::Result<Action> {
     // An empty cache would say that there is no such cluster, and nobody to wake.
-    if !ctx.shared.caches.ready.is_ready() {
-        return Ok(ctx.shared.caches.retry());
+    let Shared { client, caches, .. } = ctx.shared.as_ref();
+    if !caches.ready.is_ready() || caches.written.is_ahead_of(object.as_ref()) {
+        return Ok(caches.retry());
+    }
+    if result::restore(client, object.as_ref(), &caches.written).await? {
+        return Ok(Action::await_change());
     }
     let uid = object.uid().unwrap_or_default();
     let status = object.status.clone().unwrap_or_default();
-    let settled = is_true(&status.conditions, ConditionType::Applied)
-        || is_true(&status.conditions, ConditionType::Refused);
-    if settled || object.metadata.deletion_timestamp.is_some() {
+    if is_settled(&status) || object.metadata.deletion_timestamp.is_some() {
         ctx.remembered.remove(&uid);
-        return Ok(Action::await_change());
+        return result::keep(client, object.as_ref(), &status).await.map(|()| Action::await_change());
     }
     // The verdict cannot be changed, so only what is wrong with itself refuses it for good.
     let (outcome, extension) = match asked(&object) {
@@ -87,7 +91,7 @@ async fn reconciled(object: Arc<ExtendedVerdict>, ctx: Arc<Context>) -> kube::Re
             Outcome::Refused(finding) | Outcome::Waiting(finding, _) => log::settled(Some(finding), ""),
             Outcome::Halted => {}
         }
-        write_status(&ctx.shared.client, object.as_ref(), &new, object.resource_version()).await?;
+        caches.written.note(&write_status(client, object.as_ref(), &new, object.resource_version()).await?);
     }
     if !matches!(outcome, Outcome::Waiting(..)) {
         ctx.remembered.remove(&uid);
@@ -98,10 +102,17 @@ async fn reconciled(object: Arc<ExtendedVerdict>, ctx: Arc<Context>) -> kube::Re
         // After the status: as often as it is repeated, a failed DROP would be sent again (G-4).
         Outcome::Applied(_) | Outcome::AppliedEarlier | Outcome::Bound => {
             wake(&object, &ctx);
-            Ok(Action::await_change())
+            result::keep(client, object.as_ref(), &new).await.map(|()| Action::await_change())
         }
-        Outcome::Halted | Outcome::Refused(_) => Ok(Action::await_change()),
+        Outcome::Refused(_) => {
+            result::keep(client, object.as_ref(), &new).await.map(|()| Action::await_change())
+        }
+        Outcome::Halted => Ok(Action::await_change()),
     }
+}
+
+fn is_settled(status: &PublicationVerdictStatus) -> bool {
+    is_true(&status.conditions, ConditionType::Applied) || is_true(&status.conditions, ConditionType::Refused)
 }
 
 /// What stands between the verdict and its evidence, the PublicationCluster's own mistakes included, is waited out.
@@ -259,18 +270,18 @@ pub(crate) fn project(object: &PublicationVerdict, outcome: &Outcome) -> Publica
         Outcome::Refused(finding) => {
             let message = format!("{} ({})", finding.message, finding.rule);
             c.set(ConditionType::Refused, true, finding.code, &message);
+            c.set(ConditionType::Stalled, true, finding.code, &message);
         }
         Outcome::Waiting(finding, _) => {
             let message = format!("{} ({})", finding.message, finding.rule);
             c.set(ConditionType::Applied, false, finding.code, &message);
+            // Helm waits for this. The health check for Argo CD would take a true `Reconciling` for a refusal.
+            c.set(ConditionType::Ready, false, finding.code, &message);
         }
         Outcome::Halted => {
-            c.set(
-                ConditionType::Applied,
-                false,
-                ErrorCode::InternalInvariant,
-                "the operator has halted after a failed safety check (C-4)",
-            );
+            let message = "the operator has halted after a failed safety check (C-4)";
+            c.set(ConditionType::Applied, false, ErrorCode::InternalInvariant, message);
+            c.set(ConditionType::Ready, false, ErrorCode::InternalInvariant, message);
         }
     }
     PublicationVerdictStatus { observed_generation: generation, conditions: c.finish() }

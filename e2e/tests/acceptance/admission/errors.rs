@@ -48,7 +48,9 @@ pub async fn first_error(s: &Stage, since: &str, refused: &Refused) -> Result<()
         while let Some(object) = states.next().await {
             let object = object?;
             let code = &object["status"]["error"]["code"];
-            if !object["status"].is_null() && (code != "ENDPOINT_UNAVAILABLE" || code == refused.code) {
+            if object["status"]["conditions"].is_array()
+                && (code != "ENDPOINT_UNAVAILABLE" || code == refused.code)
+            {
                 return Ok(object);
             }
         }

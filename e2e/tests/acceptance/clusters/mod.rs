@@ -7,6 +7,7 @@ mod invalid;
 mod keeper_lost;
 pub mod membership;
 mod new_disk;
+mod proxies;
 
 use crate::case::Case;
 
@@ -18,4 +19,5 @@ pub const AREA: &[&[Case]] = &[
     keeper_lost::CASES,
     membership::CASES,
     new_disk::CASES,
+    proxies::CASES,
 ];

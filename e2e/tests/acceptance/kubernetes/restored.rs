@@ -31,7 +31,7 @@ async fn command(who: &Path, args: &[&str], stdin: &str, code: i32) -> Result<St
         .map(|()| printed(&output))
 }
 
-async fn rebuild(s: &mut Stage) -> Result<()> {
+pub(super) async fn rebuild(s: &mut Stage) -> Result<()> {
     s.spoilt = true;
     s.env.rebuild_kubernetes().await?;
     s.env.apply_platform().await?;

@@ -1,5 +1,6 @@
 //! Repairs and verdicts, for publications that stopped halfway.
 
+mod old_table_lost;
 mod page;
 pub mod repair_automatic;
 mod repair_command;
@@ -10,6 +11,7 @@ mod ways_out;
 use crate::case::Case;
 
 pub const AREA: &[&[Case]] = &[
+    old_table_lost::CASES,
     repair_automatic::CASES,
     repair_command::CASES,
     verdicts::CASES,

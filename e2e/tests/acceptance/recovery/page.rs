@@ -8,7 +8,7 @@ use std::path::Path;
 use tokio::process::Command;
 
 /// The runbook, and the pages with the manual steps that it leads to.
-const PAGES: [&str; 4] = ["recovery.md", "verdicts.md", "replicas.md", "control-table.md"];
+const PAGES: [&str; 5] = ["recovery.md", "verdicts.md", "replicas.md", "control-table.md", "clusters.md"];
 
 fn page() -> Result<String> {
     let read = |name| {

@@ -156,7 +156,7 @@ pub(super) async fn create(run: &mut Run<'_, impl RebuildPort>, creation: &Creat
     let mut lacking = targets(&request.names, &snapshot)?;
     lacking.retain(|(server, _)| server.named(&table).is_none());
     let Some(&(server, target)) = lacking.first() else {
-        return has_work(run, &Pair::all(&request.names, &snapshot)?);
+        return has_work(run, &Pair::all(&request.names, &snapshot)?).await;
     };
     if target.in_replicated_database {
         if lacking.len() < snapshot.servers.len() {
@@ -213,7 +213,7 @@ fn not_created(port: &impl RebuildPort, request: &Request, server: &Server, erro
     }
 }
 
-fn has_work<P>(run: &Run<'_, P>, pairs: &[Pair<'_>]) -> Step<bool> {
+async fn has_work(run: &Run<'_, impl RebuildPort>, pairs: &[Pair<'_>]) -> Step<bool> {
     let mut differs = false;
     for Pair { server, tables } in pairs {
         if !is_own(&run.record, tables.new) {
@@ -225,6 +225,9 @@ fn has_work<P>(run: &Run<'_, P>, pairs: &[Pair<'_>]) -> Step<bool> {
         }
         let (old, new) = (shape_of(&tables.old.create_query)?, shape_of(&tables.new.create_query)?);
         differs |= !difference(&old, &new).is_empty() || old.has_any(&run.request.dropped_columns);
+    }
+    if let Some(why) = super::repeat::refusal(&run.journal, run.request, differs).await? {
+        return Err(Stop::Fail(why));
     }
     Ok(differs || run.request.variant != Variant::Plain || run.request.filter.is_some())
 }

@@ -73,7 +73,7 @@ impl<'a, P: RebuildPort> Journal<'a, P> {
         Ok(())
     }
 
-    async fn swap(
+    pub(super) async fn swap(
         &self,
         key: &str,
         over: Option<&VersionedRow>,

@@ -2,7 +2,7 @@
 //!
 //! The controller calls [`pass`] again and again. A pass reads the rebuild's record from Keeper, does what is due, and says when to
 //! call it next. It may be dropped at any point, because the record has all that another process needs to go on. Comments cite the
-//! rules Y-1 to Y-19 of `docs/protocol.md`.
+//! rules Y-1 to Y-20 of `docs/protocol.md`.
 //!
 //! # The way of a rebuild
 //!
@@ -10,7 +10,7 @@
 //!
 //! | stage of the record | what happens | where |
 //! |---|---|---|
-//! | none yet | A survey decides how to copy the rows, or refuses. | `start.rs`, `survey/` |
+//! | none yet | A survey decides how to copy the rows, or refuses. | `start.rs`, `survey/`, `repeat.rs` |
 //! | `Pending` | If the spec names no candidate, the rebuild creates one. That survey then comes here. | `creation.rs` |
 //! | | The rebuild waits for the admission of its publication. | `steps.rs` |
 //! | `Copying` | Each round deletes what is not proved, chooses a chunk, copies it and proves it. | `CopyState::round` in `copy/mod.rs` |
@@ -80,6 +80,7 @@ mod progress;
 mod query_log;
 mod reader;
 mod rehearsal;
+mod repeat;
 mod request;
 mod restoring;
 mod run;
@@ -93,6 +94,7 @@ mod view;
 
 pub use journal::turn_key;
 pub use progress::{Meter, Progress};
+pub use repeat::{Success, remember};
 pub use request::{Readiness, Request, Wish};
 pub use start::plan;
 pub use view::View;
@@ -131,6 +133,8 @@ pub enum Report {
     Over,
     /// Another rebuild of the target has not ended.
     Taken(Box<Rebuild>),
+    /// The rebuild has failed before it took the record.
+    Refused(Finding),
     /// C-4: a statement may have been sent twice, so the operator must stop.
     Halted,
 }
@@ -165,14 +169,21 @@ async fn with_record<P: RebuildPort>(port: &P, request: &Request, memory: &mut M
         }
         _ if request.wish == Wish::Lift => return Ok(Report::Again(IDLE_MS, None)),
         Some(other) if other.stage != Stage::Ended => return Ok(Report::Taken(Box::new(other))),
-        _ => (
-            start::first_record(port, request, &journal, &mut memory.steps.surveyor, &mut memory.view)
-                .await?,
-            true,
-        ),
+        last => {
+            if let Some(last) = &last {
+                repeat::remember_namesake(&journal, request, last).await?;
+            }
+            // A candidate that the spec names was used up by the first run, so only a table of the author's can have its name.
+            if let Some(why) = repeat::refusal(&journal, request, request.definition.is_none()).await? {
+                return Ok(Report::Refused(why));
+            }
+            let (surveyor, view) = (&mut memory.steps.surveyor, &mut memory.view);
+            (start::first_record(port, request, &journal, surveyor, view).await?, true)
+        }
     };
     if !is_new && record.stage != Stage::Ended && memory.version != journal.version() {
         // Another process has written it, and its last statements may be under way.
+        memory.view.overwritten_ms = memory.version.map(|_| port.now().wall_ms);
         memory.steps.copy = CopyState::default();
         memory.steps.comparer.partitions = Default::default();
         memory.late_until_ms = port.now().boot_ms + settings::LATE_MS;

@@ -8,6 +8,7 @@ use crate::rebuild::redesign::Redesign;
 use crate::record::Owner;
 use crate::record::rebuild::Variant;
 use crate::sql::parse::TableName;
+use crate::types::canonical::Digest;
 use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -26,6 +27,8 @@ pub struct Request {
     /// The name of the rebuild's ClusterPublication.
     pub publication: String,
     pub readiness: Readiness,
+    /// The digest by which earlier successes are listed, if a GitOps tool or a restore may have created the object again (Y-20).
+    pub recreated_as: Option<Digest>,
     /// Where the owner's namespace may publish.
     pub databases: Vec<DatabaseScope>,
     /// The workload that `holdWriters` of the access entry names.

@@ -78,7 +78,11 @@ fn classification(document: &Document, observed: &Observed, states: &[MemberStat
     let found = classify(account.phase, &states, QueueSummary::of_receipt(result), drift);
     // G decides further on what it cannot see: health, failed drops, limits.
     let blocked = found == Classification::Cleanup && said == "CleanupBlocked";
-    flaws.unless(found.as_str() == said || blocked, "ClassificationContradicted", || {
+    // Releases up to 0.1.5 did not have G-6, and called these states unknown.
+    let predates_g6 = found == Classification::Committed
+        && said == "OutcomeUnknown"
+        && states.iter().all(|state| **state == MemberState::Cleaned);
+    flaws.unless(found.as_str() == said || blocked || predates_g6, "ClassificationContradicted", || {
         format!(
             "the receipt says {said}, but the replica states and the DDL queue give {} (F)",
             found.as_str()

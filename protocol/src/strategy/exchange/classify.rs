@@ -225,6 +225,11 @@ fn dispatched(states: &[&MemberState], queue: QueueSummary, drift: bool) -> Clas
     if let Some(cause) = doubt(states, drift) {
         return C::OutcomeUnknown(cause);
     }
+    // Somebody has removed the old table everywhere, and the statement can change nothing any more (G-6).
+    let has_finished = matches!(queue, QueueSummary::TerminalSuccess | QueueSummary::TerminalFailure);
+    if has_finished && all(states, |s| *s == MemberState::Cleaned) {
+        return C::Committed;
+    }
     if states.iter().any(|s| matches!(s, MemberState::Retired(_) | MemberState::Cleaned)) {
         return C::OutcomeUnknown(Cause::MemberAhead);
     }

@@ -73,6 +73,15 @@ impl Subject for SetInput {
         report::report(self, ctx, resolved, &conclusion).await?;
         Ok(conclusion.set)
     }
+
+    async fn show(&self, ctx: &Context, end: End, finding: Finding) -> kube::Result<()> {
+        let states: Vec<_> = self.tables.iter().map(|table| &table.state).collect();
+        let mut conclusion =
+            SetTracker::default().not_connected(&states, finding.clone(), now(), &System.random());
+        let of = |input: &Input| Conclusion::of(&input.state, Report::of_nothing(end, vec![finding.clone()]));
+        (conclusion.set, conclusion.tables) = (of(&self.whole), self.tables.iter().map(of).collect());
+        report::write(self, ctx, &[], &conclusion).await
+    }
 }
 
 /// Reconciles one PublicationSet.
@@ -102,13 +111,7 @@ pub(super) async fn end_lost(
     let mut set = SetInput::new(Arc::new(object), ctx);
     // The write must fail if the set has changed since its tables were judged.
     set.version = Version::exactly(table.resource_version(), &ctx.shared.caches.written);
-    let states: Vec<_> = set.tables.iter().map(|table| &table.state).collect();
-    let mut conclusion =
-        SetTracker::default().not_connected(&states, finding.clone(), now(), &System.random());
-    let failed =
-        |input: &Input| Conclusion::of(&input.state, Report::of_nothing(End::Failed, vec![finding.clone()]));
-    (conclusion.set, conclusion.tables) = (failed(&set.whole), set.tables.iter().map(failed).collect());
-    report::write(&set, ctx, &[], &conclusion).await?;
+    set.show(ctx, End::Failed, finding).await?;
     // The set's next reconcile removes its finalizer.
     ctx.shared.wake.publication(table);
     set.tables.iter().for_each(|table| wake_next(&table.object, ctx));

@@ -14,7 +14,7 @@ use publication_protocol::driver::{End, Held};
 use publication_protocol::finding::{Finding, Severity};
 use publication_protocol::inventory::member_label;
 use publication_protocol::phase::Phase;
-use publication_protocol::record::Record;
+use publication_protocol::record::{Dispatch, Record};
 use publication_protocol::replica::MemberState;
 
 /// Stands before what is said of a deleted object.
@@ -25,6 +25,9 @@ pub(crate) const HELD: [Word; 3] = [Word::Suspended, Word::Stopping, Word::Waiti
 
 const SENT: &str = "the publishing statement was sent once";
 const MAY_BE_SENT: &str = "the publishing statement may have been sent, once at most";
+
+const PUBLISHED: &str = "the new table was published and verified on every replica";
+const NO_ROLLBACK: &str = "somebody else has dropped or renamed the old table, so no rollback is possible";
 
 /// What happens after a dispatch.
 const AFTERWARDS: [ConditionType; 3] =
@@ -278,6 +281,9 @@ fn cleaned_up(c: &mut Conditions<'_>, record: &Record, facts: &Facts<'_>) {
     if let Some((reason, text)) = super::partitions::cleaned_up(record, facts.extension) {
         return c.set(ConditionType::CleanedUp, true, reason, &text);
     }
+    if has_lost_old_table(facts) {
+        return c.set(ConditionType::CleanedUp, true, Word::Completed, NO_ROLLBACK);
+    }
     if let Some(name) = record.kept_as(facts.extension) {
         return c.set(
             ConditionType::CleanedUp,
@@ -317,6 +323,20 @@ fn cleaned_up(c: &mut Conditions<'_>, record: &Record, facts: &Facts<'_>) {
     c.set(ConditionType::CleanedUp, is, reason, text);
 }
 
+/// Whether the publication has completed, and the old table was gone before a statement of the cleanup could rename it (G-6).
+fn has_lost_old_table(facts: &Facts<'_>) -> bool {
+    let Some(record) = facts.report.slot.as_ref().map(|slot| &slot.record) else { return false };
+    let has_failed = |it: &Dispatch| {
+        it.receipt.as_ref().is_some_and(|receipt| receipt.codes.values().all(|code| *code != 0))
+    };
+    record.phase == Phase::Completed
+        && record.payload.predecessor.is_some()
+        && record.payload.verdicts.is_empty()
+        && !record.is_partial()
+        && record.payload.dispatches.iter().skip(1).all(has_failed)
+        && facts.report.states.values().all(|state| *state == MemberState::Cleaned)
+}
+
 /// Each replica, by number; the rest is counted.
 fn outcomes(record: &Record, facts: &Facts<'_>, room: Room) -> String {
     let states = &facts.report.states;
@@ -354,9 +374,8 @@ fn summary(
     let (reason, text) = (said.reason, said.text.as_str());
     let (good, proved): (Reason, String) = match repeated(old, facts) {
         Some(first) => (Word::AlreadyPublished.into(), format!("{first}; the operator did not repeat it")),
-        None => {
-            (Word::Published.into(), "the new table was published and verified on every replica".to_owned())
-        }
+        None if has_lost_old_table(facts) => (Word::Published.into(), format!("{PUBLISHED}; {NO_ROLLBACK}")),
+        None => (Word::Published.into(), PUBLISHED.to_owned()),
     };
     // H-2: published once; what it is by now is another matter.
     let but = !facts.report.findings.is_empty();

@@ -23,7 +23,7 @@ use crate::observation::queue::{QueueDoubt, QueueView};
 use crate::record::{FullRecord, FullSlot};
 use crate::strategy;
 use crate::strategy::decision::{Allowance, Decision};
-use crate::strategy::exchange::classify::Classification;
+use crate::strategy::exchange::classify::{Cause, Classification};
 use crate::types::canonical::Digest;
 use crate::types::limits::{STALLED_REOBSERVE_MS, UNOBSERVED_GRACE_MS};
 use crate::types::phase::Phase;
@@ -210,6 +210,11 @@ fn decide(
             }
             let (end, pause_ms) = wait(&mut pass.memory, decided.class, allowance.visibility_over, tick);
             end_with(pass, end, pause_ms)
+        }
+        // The other replicas may be about to run the same DROP, and the publication can then finish (G-6).
+        Decision::FailClosed if decided.class == Classification::OutcomeUnknown(Cause::MemberAhead) => {
+            let pause_ms = pass.memory.backoff(BACKOFF_DOUBLINGS_MAX, &tick.random);
+            end_with(pass, End::Stalled, pause_ms)
         }
         Decision::FailClosed => end_with(pass, End::Stalled, STALLED_REOBSERVE_MS),
     }

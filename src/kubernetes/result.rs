@@ -1,0 +1,185 @@
+//! Keeps an object that has finished from running again when a backup is restored (H-4).
+//!
+//! A restored object has a new UID and no status, but it keeps its annotations. So one annotation has the object's UID, its name
+//! and the main fields of its final status. An object of that name with another UID gets that status back, and does nothing else.
+
+use super::writes::{patch_metadata, write_status};
+use super::written::Written;
+use kube::core::NamespaceResourceScope;
+use kube::{Client, Resource, ResourceExt};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use std::fmt::Debug;
+
+pub(crate) const RESULT_ANNOTATION: &str = "clickhouse.dpone.dev/result";
+
+/// The fields that say how an object of any kind has ended, and those that `history`, `rollback` and approvals read.
+const FIELDS: [&str; 20] = [
+    "outcome",
+    "phase",
+    "classification",
+    "error",
+    "replicasCommitted",
+    "tablesCommitted",
+    "operationId",
+    "authorityVersion",
+    "approvalDigest",
+    "dispatchTime",
+    "completionTime",
+    "desired",
+    "retained",
+    "retainedTable",
+    "lateRows",
+    // The rows of a set and of a prune have these too.
+    "database",
+    "target",
+    "name",
+    "uuids",
+    "state",
+];
+const CONDITIONS: [&str; 5] = ["Ready", "Stalled", "Succeeded", "Applied", "Refused"];
+/// All annotations of an object share 256 KiB, so a larger result loses its lists.
+const BYTES_MAX: usize = 32 << 10;
+const RESTORED: &str = "restored from a backup, and not run again";
+
+#[derive(Serialize, Deserialize)]
+struct Note {
+    uid: String,
+    name: String,
+    /// It is missing while a TableRebuild runs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    status: Option<Value>,
+}
+
+/// A copy under another name is a new request, so its annotation does not count.
+fn note(object: &impl ResourceExt) -> Option<Note> {
+    let note: Note = serde_json::from_str(object.annotations().get(RESULT_ANNOTATION)?).ok()?;
+    (note.name == object.name_any()).then_some(note)
+}
+
+fn earlier_note(object: &impl ResourceExt) -> Option<Note> {
+    note(object).filter(|note| object.meta().uid.as_ref() != Some(&note.uid))
+}
+
+/// Whether the object is a copy of an earlier one, which may still have been running.
+pub(crate) fn is_restored(object: &impl ResourceExt) -> bool {
+    earlier_note(object).is_some()
+}
+
+/// Whether the annotation has a final status, of this object or of an earlier one.
+pub(crate) fn has_result(object: &impl ResourceExt) -> bool {
+    note(object).is_some_and(|note| note.status.is_some())
+}
+
+/// The annotations to add to an object that has finished with this status, or that begins to run without one.
+pub(crate) fn annotations(object: &impl ResourceExt, status: Option<&Value>) -> Value {
+    let is_noted = if status.is_some() { has_result(object) } else { note(object).is_some() };
+    if is_noted {
+        return json!({});
+    }
+    let note =
+        Note { uid: object.uid().unwrap_or_default(), name: object.name_any(), status: status.map(summary) };
+    json!({RESULT_ANNOTATION: json!(note).to_string()})
+}
+
+/// Annotates an object that has finished with this status and has no finalizer to remove.
+pub(crate) async fn keep<K>(client: &Client, object: &K, status: &impl Serialize) -> kube::Result<()>
+where
+    K: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + DeserializeOwned + Debug,
+{
+    if has_result(object) || object.meta().deletion_timestamp.is_some() {
+        return Ok(());
+    }
+    let metadata = json!({"annotations": annotations(object, Some(&json!(status)))});
+    match patch_metadata(client, object, metadata).await {
+        Err(kube::Error::Api(status)) if status.code == 404 => Ok(()),
+        patched => patched.map(drop),
+    }
+}
+
+/// Gives a restored object without a status the one with which it had finished. It is false for any other object.
+pub(crate) async fn restore<K>(client: &Client, object: &K, written: &Written) -> kube::Result<bool>
+where
+    K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>,
+    K: Clone + Serialize + DeserializeOwned + Debug,
+{
+    let Some(earlier) = earlier_note(object).and_then(|note| note.status) else { return Ok(false) };
+    if !json!(object)["status"].is_null() {
+        return Ok(false);
+    }
+    let status = restored(&earlier, object.meta().generation);
+    written.note(&write_status(client, object, &status, object.resource_version()).await?);
+    tracing::info!("the object was {RESTORED}");
+    Ok(true)
+}
+
+fn summary(status: &Value) -> Value {
+    let main_fields = |of: &Value| -> Value {
+        FIELDS.iter().filter_map(|field| Some((*field, of.get(field)?.clone()))).collect()
+    };
+    let mut kept = main_fields(status);
+    if let Some(rows) = status["tables"].as_array() {
+        kept["tables"] = rows.iter().map(main_fields).collect();
+    }
+    if let Some(conditions) = status["conditions"].as_array() {
+        let is_kept = |it: &&Value| CONDITIONS.iter().any(|kind| it["type"] == *kind);
+        kept["conditions"] = conditions.iter().filter(is_kept).cloned().collect();
+    }
+    if kept.to_string().len() > BYTES_MAX
+        && let Some(fields) = kept.as_object_mut()
+    {
+        fields.retain(|field, _| field != "tables" && field != "retained");
+    }
+    kept
+}
+
+fn restored(earlier: &Value, generation: Option<i64>) -> Value {
+    // Authors can write annotations, so only the same fields are taken from it.
+    let mut status = summary(earlier);
+    let Some(conditions) = status.get_mut("conditions").and_then(Value::as_array_mut) else { return status };
+    for condition in conditions {
+        condition["message"] =
+            format!("{RESTORED}: {}", condition["message"].as_str().unwrap_or_default()).into();
+        condition["observedGeneration"] = generation.into();
+    }
+    status["observedGeneration"] = generation.into();
+    status
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use k8s_openapi::api::core::v1::ConfigMap;
+
+    fn object(name: &str, uid: &str, annotations: &Value) -> ConfigMap {
+        serde_json::from_value(json!({"metadata": {"name": name, "uid": uid, "annotations": annotations}}))
+            .unwrap()
+    }
+
+    // proves: H-4
+    #[test]
+    fn only_an_object_of_the_same_name_and_another_uid_is_restored() {
+        let first = object("a", "1", &json!({}));
+        let running = annotations(&first, None);
+        let finished = annotations(&object("a", "1", &running), Some(&json!({"outcome": "Failed"})));
+        let seen = |name, uid, annotations| {
+            let object = object(name, uid, annotations);
+            (is_restored(&object), has_result(&object))
+        };
+        assert_eq!(seen("a", "1", &finished), (false, true));
+        assert_eq!(seen("a", "2", &finished), (true, true));
+        assert_eq!(seen("a", "2", &running), (true, false));
+        assert_eq!(seen("b", "2", &finished), (false, false));
+        assert_eq!(annotations(&object("a", "2", &running), None), json!({}), "it stays a restored one");
+    }
+
+    // proves: H-4
+    #[test]
+    fn a_result_has_no_witness_and_fits_into_an_annotation() {
+        let row = json!({"database": "d", "target": "t", "facadeRoot": "r", "retained": ["x".repeat(2_000)]});
+        let of_rows = |count| summary(&json!({"outcome": "Succeeded", "tables": vec![&row; count]}));
+        assert_eq!(of_rows(1)["tables"][0].as_object().unwrap().len(), 3);
+        assert_eq!(of_rows(32), json!({"outcome": "Succeeded"}));
+    }
+}
