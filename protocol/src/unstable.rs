@@ -18,7 +18,9 @@ pub use crate::driver::verdict::follow::{follow_cluster, follow_record, follow_t
 pub use crate::placement::new_server::{Remedy, candidate_copies, lacking};
 pub use crate::sql::data_type;
 pub use crate::sql::engine::{Engine, LOOSE_DIMENSIONS};
-pub use crate::sql::lexer::{bracketed, from_first_bracket, has_name, outer_parts, split_arguments};
+pub use crate::sql::lexer::{
+    bracketed, from_first_bracket, has_name, outer_parts, split_arguments, unquoted,
+};
 pub use crate::sql::shape::Shape;
 pub use crate::sql::values;
 pub use crate::strategy::planned::{Planned, Situation, statements};
@@ -30,7 +32,7 @@ pub use crate::verdict::follow::{Followed, MEMBERSHIP_KEY, is_behind};
 pub mod rebuild {
     pub use crate::driver::rebuild::port::{
         Background, Change, Comparison, Deletion, Description, Dictionary, Effort, Logged, Merging, NewTable,
-        Order, QUERY_PREFIX, Question, Reading, RebuildPort, Reply, Statement, Tally, Writes,
+        Order, QUERY_PREFIX, Question, Reading, RebuildPort, Reply, RowFate, Statement, Tally, Writes,
     };
     pub use crate::driver::rebuild::{
         Memory, Meter, Progress, Readiness, Report, Request, Success, View, Wish, pass, plan, remember,

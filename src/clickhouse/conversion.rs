@@ -1,8 +1,9 @@
 //! What an INSERT does to a value whose type is not that of its column. ClickHouse wraps, clamps or blanks such a value
 //! without an error, so the load tests each one itself.
 
-use publication_protocol::quoting::literal;
-use publication_protocol::unstable::data_type::{Kind, Type};
+use publication_protocol::quoting::{identifier, literal};
+use publication_protocol::unstable::data_type::{Kind, Type, named};
+use publication_protocol::unstable::unquoted;
 
 /// How the values of one column are converted.
 #[derive(Debug, Default)]
@@ -22,6 +23,9 @@ impl Conversion {
         }
         match (from.kind(), to.kind()) {
             _ if from.text == to.text || from.name == "Nothing" => {}
+            _ if to.name == "JSON" && from.kind() != Kind::Text => {
+                all.changes.extend(changes_of_paths(value, &from, &to));
+            }
             (Kind::List, Kind::List) => {
                 // Longer than the name that it hides, so that nested lists get different names.
                 let item = format!("_item{}", value.len());
@@ -61,6 +65,38 @@ impl Conversion {
         }
         all
     }
+}
+
+/// A JSON path with a type of its own rounds or wraps its value, so each must print as it did.
+fn changes_of_paths(value: &str, from: &Type, to: &Type) -> Vec<String> {
+    let old = if from.name == "JSON" { value.to_owned() } else { format!("CAST({value}, 'JSON')") };
+    let new = format!("CAST({value}, {})", literal(&to.text));
+    let at = |json: &str, path: &str| format!("getSubcolumn({json}, {})", literal(path));
+    // Whether a number or a time has quotes, or a fraction of zeros, depends only on its type.
+    let text = |value: &str| format!(r#"replaceRegexpAll(toJSONString({value}), '"|[.]0+\\b', '')"#);
+    let mut changes = Vec::new();
+    for (path, data_type) in typed_paths(to).filter(|it| !typed_paths(from).any(|own| own == *it)) {
+        let (was, is) = (at(&old, &path), text(&at(&new, &path)));
+        changes.push(format!("ifNull(isNotNull({was}) AND {} != {is}, 0)", text(&was)));
+        // Until a path has such a type, the values in it are paths of their own.
+        if ["Map", "Tuple", "JSON"].contains(&Type::parse(data_type).name.as_str()) {
+            let steps = Vec::from_iter(path.split('.').map(identifier)).join(".");
+            let object = text(&at(&old, &format!("^{steps}")));
+            changes.push(format!("ifNull({object} != '{{}}' AND {object} != {is}, 0)"));
+        }
+    }
+    changes
+}
+
+/// The paths of a JSON type that have a type, without its settings and the paths that it skips.
+fn typed_paths(json: &Type) -> impl Iterator<Item = (String, &str)> {
+    let arguments = json.arguments.iter().filter(|_| json.name == "JSON");
+    arguments.filter_map(|argument| match named(argument) {
+        (Some(path), data_type) if path != "SKIP" && !data_type.starts_with('=') => {
+            Some((unquoted(path), data_type))
+        }
+        _ => None,
+    })
 }
 
 fn changes(old: &str, from: &Type, to: &Type) -> Vec<String> {

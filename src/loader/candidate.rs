@@ -33,8 +33,8 @@ const IN_ORDER: &[(&str, &str)] = &[
 const DEDUPLICATION: &str =
     "SELECT name FROM system.settings WHERE name IN ('deduplicate_insert', 'deduplicate_insert_select')";
 /// Each server copies the structure from its own target, so one that has none creates nothing and answers with [`NO_TABLE`].
-const ON_HOLDERS: &[(&str, &str)] =
-    &[("distributed_ddl_entry_format_version", "2"), ("distributed_ddl_output_mode", "never_throw")];
+/// ClickHouse refuses this value from 26.11 on.
+const FROM_OWN_TARGET: (&str, &str) = ("distributed_ddl_entry_format_version", "2");
 const PARTITION_LIMIT: &str = "max_partitions_per_insert_block";
 /// A load balancer that chooses at random then misses one server about twice in a billion loads.
 const TRIES_PER_SERVER: usize = 20;
@@ -341,7 +341,9 @@ impl<'a> Candidate<'a> {
                 settings.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
             let created = match self.target.others.is_empty() {
                 true => self.session.execute(&sql, &sent).await,
-                false => execute_on_holders(self.session, &sql, &sent).await,
+                false => {
+                    execute_on_holders(self.session, &sql, &[&sent[..], &[FROM_OWN_TARGET]].concat()).await
+                }
             };
             let Err(error) = created else { return Ok(()) };
             if matches!(&error, Error::Refused(why) if why.contains(LOOSE_DIMENSIONS))
@@ -387,7 +389,7 @@ pub(super) async fn execute_on_holders(
     sql: &str,
     settings: &[(&str, &str)],
 ) -> Result<()> {
-    let settings = [ON_HOLDERS, settings].concat();
+    let settings = [&[("distributed_ddl_output_mode", "never_throw")], settings].concat();
     for HostStatus { host, status, error } in session.rows::<HostStatus>(sql, &settings).await? {
         match status {
             Some(code) if code == 0 || NO_TABLE.contains(&code) => {}

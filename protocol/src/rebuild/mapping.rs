@@ -3,6 +3,7 @@
 use super::expression::{bare, bind, objection, reads};
 use super::side::{Column, Side};
 use crate::sql::data_type::type_holds;
+use crate::sql::lexer::quote_dollar_names;
 use crate::sql::quoting::{identifier, literal};
 use crate::sql::values;
 use crate::types::code::ErrorCode;
@@ -63,7 +64,9 @@ impl Mapping {
         expressions: &BTreeMap<String, String>,
     ) -> Result<Self, Finding> {
         check_dropped(&old, &new, dropped)?;
-        for (name, expression) in expressions {
+        let expressions =
+            BTreeMap::from_iter(expressions.iter().map(|(name, it)| (name, quote_dollar_names(it))));
+        for (name, expression) in &expressions {
             let is_unknown = new.column(name).is_none_or(Column::is_alias);
             let why = is_unknown.then_some("the candidate stores no such column");
             if let Some(why) = why.or(objection(expression, &old.columns)) {

@@ -7,7 +7,7 @@ use super::criteria::{Content, Criteria};
 use super::expression::{is_clock, reads};
 use super::identity::{Identities, Scan};
 use super::inserts::unfilled;
-use super::mapping::{Inserted, Mapping};
+use super::mapping::{Inserted, Mapping, Source};
 use super::rebalance::Sharding;
 use super::side::{Column, Expiry, Family, Side, Structure};
 use super::sources::{MOVING, prefix_of};
@@ -16,6 +16,7 @@ use super::{dictionaries, filter};
 use crate::admission::preflight::versions::line;
 use crate::observation::rebuild::{Both, Table};
 use crate::record::rebuild::Variant;
+use crate::sql::lexer::quote_dollar_names;
 use crate::sql::parse::TableName;
 use crate::sql::quoting::identifier;
 use crate::types::code::ErrorCode;
@@ -131,8 +132,9 @@ impl Method {
                 "a rebalance moves every row; filter them with a rebuild of its own",
             ));
         }
-        filter::check(condition, &self.mapping.old)?;
-        self.filter = Some(condition.clone());
+        let condition = quote_dollar_names(condition);
+        filter::check(&condition, &self.mapping.old)?;
+        self.filter = Some(condition);
         Ok(())
     }
 
@@ -160,6 +162,7 @@ impl Method {
                 .into_iter()
                 .chain(unfilled)
                 .chain(in_todays_partition(&mapping))
+                .chain(outdated_columns(&mapping).filter(|_| !terms.runs_views))
                 .chain(empty_key_column(&mapping).filter(|_| !terms.runs_views))
                 .collect(),
             dictionaries: dictionaries::of(&mapping)?,
@@ -404,6 +407,23 @@ fn in_todays_partition(mapping: &Mapping) -> Option<String> {
     Some(format!(
         "the new column {name} gets the time of the copy, so PARTITION BY puts all history into today's partition; give its value in spec.columns (--set {name}=…)"
     ))
+}
+
+/// Warns of each MATERIALIZED column that is copied as it is, although `spec.columns` changes what it was computed from.
+fn outdated_columns(mapping: &Mapping) -> impl Iterator<Item = String> {
+    let is_set = |it: &&Column| {
+        mapping.inserted(&it.name).is_some_and(|it| matches!(it.source, Source::Expression(_)))
+    };
+    let copied = mapping.inserted.iter().filter(|it| matches!(it.source, Source::Namesake { .. }));
+    copied.filter(|it| it.column.kind == "MATERIALIZED").filter_map(move |Inserted { column, .. }| {
+        let input = reads(&column.default, &mapping.new.columns).into_iter().find(is_set)?;
+        Some(format!(
+            "column {0} keeps the values that were computed from the old {1}; to compute it again, add it to spec.columns (--set {0}={2})",
+            column.name,
+            input.name,
+            mapping.on_old(&column.default),
+        ))
+    })
 }
 
 /// Warns of a new key column for which nothing gives a value.

@@ -107,7 +107,7 @@ pub struct Side {
     pub(super) moves: Vec<String>,
     /// A merge may remove tombstones.
     pub(super) cleans_up: bool,
-    /// A lightweight DELETE would fail, or drop the projections of the parts that it changes.
+    /// A lightweight DELETE would fail, drop the projections of the parts that it changes, or leave its rows in them.
     pub(crate) forbids_masks: bool,
 }
 
@@ -165,8 +165,7 @@ impl Side {
             expiry: expiry.collect(),
             moves: split_list(rules).into_iter().filter(|rule| has(rule, "TO")).map(render).collect(),
             cleans_up: settings.keys().any(|name| name.contains("merge_with_cleanup")),
-            forbids_masks: has(&elements, "PROJECTION")
-                && settings.get("lightweight_mutation_projection_mode").is_none_or(|it| it != "'rebuild'"),
+            forbids_masks: has(&elements, "PROJECTION"),
         })
     }
 

@@ -60,6 +60,27 @@ pub fn has_name(expression: &str, name: &str) -> bool {
     lex(expression).iter().any(|token| matches!(token, Token::Word(it) | Token::Quoted(it) if it == name))
 }
 
+/// The name that a word or a quoted identifier stands for.
+pub fn unquoted(name: &str) -> String {
+    match lex(name).as_slice() {
+        [Token::Quoted(inside)] => inside.clone(),
+        _ => name.to_owned(),
+    }
+}
+
+/// Quotes the bare names that have a `$`, as a server would. Only then does [`tokenize`] take each for one name.
+pub(crate) fn quote_dollar_names(text: &str) -> String {
+    let mut quoted = text.to_owned();
+    for Lexeme { token, span } in lexemes(text, Author::Person).into_iter().rev() {
+        if let Some(Token::Word(name)) = token
+            && name.contains('$')
+        {
+            quoted.replace_range(span, &super::quoting::identifier(&name));
+        }
+    }
+    quoted
+}
+
 /// Where the tokens are. A bracket and its content are one part.
 pub fn outer_parts(text: &str) -> Vec<Range<usize>> {
     let mut parts: Vec<Range<usize>> = Vec::new();

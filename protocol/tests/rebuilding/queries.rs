@@ -73,6 +73,7 @@ impl Queries<'_> {
             Question::Trial(_)
             | Question::Call(_)
             | Question::Expired { .. }
+            | Question::Losses { .. }
             | Question::Partitions { .. } => Vec::new(),
             _ => panic!("two plain tables need no {question:?}"),
         })

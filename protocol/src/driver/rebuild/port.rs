@@ -260,12 +260,27 @@ pub enum Question {
     Today,
     /// Y-19: the number of new partitions in one of `step` granules of the target. In place of a hash, it has how many of a thousand rows are copied.
     Partitions { step: u64 },
+    /// Y-18: the rows of such a sample, with the name of their [`RowFate`] in place of a partition.
+    Losses { step: u64, now_seconds: u64 },
     /// Y-19: each new partition with rows of these old ones in such a sample, with the number of its other rows.
     Successors { of: BTreeSet<String>, step: u64 },
     /// Y-19: the number of rows that this DELETE would write again, because they share a part with deleted ones.
     Rewritten(Deletion),
     /// Y-14: fails unless every shard answers.
     Shards,
+}
+
+/// Y-18: what a rebuild does with a row of the target.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::Display)]
+#[non_exhaustive]
+pub enum RowFate {
+    Kept,
+    /// The filter is false for it.
+    Unmatched,
+    /// The filter is NULL for it.
+    Null,
+    /// It is past the candidate's TTL, and not past the target's.
+    Expired,
 }
 
 /// Y-15: a query of the comparison. Its answer also says how many stored rows it has seen of each part.

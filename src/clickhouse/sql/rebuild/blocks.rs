@@ -1,6 +1,7 @@
 //! Y-2: selects rows by their block numbers. Conditions on a part's name let the server skip the other parts.
 
 use super::expiry::has_expired;
+use super::filter::{is_copied, prewhere};
 use super::keys::list;
 use super::shards::taken_rows;
 use crate::clickhouse::sql::{literal, literals, table};
@@ -50,17 +51,16 @@ pub(super) fn chunk_of(method: &Method, chunk: &Chunk, clauses: &str) -> String 
 pub(super) fn stored_chunk(method: &Method, chunk: &Chunk, clauses: &str) -> String {
     let reads_offsets = chunk.slice.is_some() || method.is_ordered();
     if !(reads_offsets && method.skips_deleted_rows) {
-        return stored_rows(method, chunk) + &taken_rows(method, chunk, "") + clauses;
+        return stored_rows(method, chunk, None) + &taken_rows(method, chunk, "") + clauses;
     }
     // PREWHERE, so that no conversion fails on a deleted row.
-    let rows =
-        format!("{} PREWHERE _row_exists {}", table(&method.mapping.old.name), selection(method, chunk));
+    let rows = stored_rows(method, chunk, Some("_row_exists".to_owned()));
     rows + &taken_rows(method, chunk, " AND _row_exists") + clauses + WITH_DELETED_ROWS
 }
 
 /// What follows FROM for these rows of the target, or for what a view makes of them. It ends in a condition.
 pub(super) fn rows_of(method: &Method, chunk: &Chunk) -> String {
-    let rows = stored_rows(method, chunk);
+    let rows = stored_rows(method, chunk, None);
     method.feed.as_ref().map(|feed| through(feed, &rows)).unwrap_or(rows)
 }
 
@@ -76,13 +76,28 @@ pub(super) fn unscanned_rows(method: &Method, ranges: &Ranges) -> String {
     rows_of(method, &Chunk { ranges: ranges.clone(), ..Chunk::default() })
 }
 
+/// An insert passes a view without any index. No condition moves below a LIMIT, so the view's own do not meet one here either.
 pub(super) fn through(feed: &Feed, rows: &str) -> String {
     let columns = [vec!["*".to_owned()], feed.computed.clone()].concat().join(", ");
-    format!("({}) WHERE {}", feed.query.over(&format!("SELECT {columns} FROM {rows}")), feed.is_recomputed)
+    let input = format!("SELECT * FROM (SELECT {columns} FROM {rows}) LIMIT {}", i64::MAX);
+    format!("({}) WHERE {}", feed.query.over(&input), feed.is_recomputed)
 }
 
-fn stored_rows(method: &Method, chunk: &Chunk) -> String {
-    format!("{} {}", table(&method.mapping.old.name), selection(method, chunk))
+/// The condition `first` is tested before the filter.
+fn stored_rows(method: &Method, chunk: &Chunk, first: Option<String>) -> String {
+    let rules = &method.criteria.own_expiry.new;
+    let lasts = chunk
+        .expired_seconds
+        .filter(|_| !rules.is_empty())
+        .map(|at| format!(" AND NOT {}", has_expired(rules, at)));
+    format!(
+        "{}{}{} WHERE {}{}",
+        table(&method.mapping.old.name),
+        if method.unit == Unit::Partition { " FINAL" } else { "" },
+        prewhere([first, is_copied(method)]),
+        blocks_of(method, chunk),
+        lasts.unwrap_or_default(),
+    )
 }
 
 /// Counts the stored rows of each part that has blocks of the chunk, with the columns of a checksum.
@@ -115,20 +130,6 @@ fn overlapping(ranges: &Ranges) -> String {
     format!("{} AND {LAST_BLOCK} >= {start} AND {FIRST_BLOCK} < {end}", partitions(ranges))
 }
 
-/// Y-18: the filter, to follow another condition over the source.
-pub(super) fn matches(method: &Method) -> String {
-    method.filter.as_ref().map(|it| format!(" AND ({it})")).unwrap_or_default()
-}
-
-fn selection(method: &Method, chunk: &Chunk) -> String {
-    let rules = &method.criteria.own_expiry.new;
-    let lasts = chunk
-        .expired_seconds
-        .filter(|_| !rules.is_empty())
-        .map(|at| format!(" AND NOT {}", has_expired(rules, at)));
-    blocks_of(method, chunk) + &matches(method) + &lasts.unwrap_or_default()
-}
-
 fn blocks_of(method: &Method, Chunk { ranges, slice, .. }: &Chunk) -> String {
     let ranges = &unprefixed(method, ranges);
     let Range { start, end } = bounds(ranges);
@@ -137,20 +138,16 @@ fn blocks_of(method: &Method, Chunk { ranges, slice, .. }: &Chunk) -> String {
         Unit::Block => within(ranges),
         Unit::Part => format!("{} AND {FIRST_BLOCK} >= {start} AND {LAST_BLOCK} < {end}", partitions(ranges)),
         Unit::Partition => {
-            return format!(
-                "FINAL WHERE {} AND {}",
-                partitions(ranges),
-                is_visible_with_final(&method.mapping.old)
-            );
+            return format!("{} AND {}", partitions(ranges), is_visible_with_final(&method.mapping.old));
         }
     };
     let Some((Slice { part, offsets }, (id, range))) = slice.as_ref().zip(ranges.first_key_value()) else {
-        return format!("WHERE {blocks}");
+        return blocks;
     };
     // The server tests each condition again for every row, and those on blocks cost more than the query of a usual view.
     let is_whole = range.start <= part.min_block && part.max_block < range.end;
     format!(
-        "WHERE startsWith(_part, {}) AND {}{}",
+        "startsWith(_part, {}) AND {}{}",
         literal(&format!("{id}_{}_{}_", part.min_block, part.max_block)),
         has_offsets(offsets),
         if is_whole { String::new() } else { format!(" AND {blocks}") },

@@ -1,6 +1,6 @@
 //! Y-3, Y-15: the SQL for the rows that a TTL deletes.
 
-use super::blocks::matches;
+use super::filter::is_copied;
 use crate::clickhouse::sql::table;
 use publication_protocol::unstable::rebuild::{Expiry, Method};
 
@@ -9,9 +9,9 @@ pub(super) fn applies(Expiry { at, condition }: &Expiry) -> String {
     format!("toDateTime({at}) > toDateTime(0) AND toYear({at}) < 2106 AND ({condition})")
 }
 
-/// With `toDateTime64`, the server also skips parts and granules if the deadline is a Date.
+/// With `toDateTime64`, the server also skips parts and granules if the deadline is a Date. No index may judge the rule's own condition.
 fn has_ended(rule: &Expiry, at_seconds: u64) -> String {
-    format!("toDateTime64({}, 0) <= toDateTime64({at_seconds}, 0) AND {}", rule.at, applies(rule))
+    format!("toDateTime64({}, 0) <= toDateTime64({at_seconds}, 0) AND identity({})", rule.at, applies(rule))
 }
 
 fn any_has_ended(rules: &[Expiry], at_seconds: u64) -> String {
@@ -36,11 +36,11 @@ pub(super) fn expired(method: &Method, by_seconds: u64) -> String {
     let old = deadline(&rules.old, by_seconds);
     format!(
         "SELECT CAST(_part, 'String') AS __partition, __rows, CAST(__first, 'UInt64') AS __hash FROM \
-         (SELECT _part, count() AS __rows, min({old}) AS __first FROM {} WHERE ({}) AND ({}){} GROUP BY _part)",
+         (SELECT _part, count() AS __rows, min({old}) AS __first FROM {} WHERE ({}) AND ({}) AND {} GROUP BY _part)",
         table(&method.mapping.old.name),
         any_has_ended(&rules.old, by_seconds),
         any_has_ended(&rules.new, by_seconds),
-        matches(method),
+        is_copied(method).as_deref().unwrap_or("1"),
     )
 }
 

@@ -1,7 +1,8 @@
 //! Y-13: the SQL that finds the partitions in which a backfill would lose history.
 
-use super::blocks::{LAST_BLOCK, bounds, matches, partitions, through};
+use super::blocks::{LAST_BLOCK, bounds, partitions, through};
 use super::expiry::has_expired;
+use super::filter::{is_copied, prewhere};
 use super::keys::{Rows, list, lists};
 use super::shards::{end_of_partition, on_all};
 use crate::clickhouse::sql::{literals, table};
@@ -54,10 +55,10 @@ pub(super) fn lost(
     for (view, feed) in method.feeds().filter(|(_, it)| keys.is_share() && !it.expiry.is_empty()) {
         let own_key = Vec::from_iter(history.key.iter().map(|it| view.mapping.on_old(&it.new)));
         let expiring = format!(
-            "{} WHERE {}{}",
+            "{}{} WHERE {}",
             table(&view.mapping.old.name),
+            prewhere([is_copied(view)]),
             has_expired(&feed.expiry, now_seconds + EXPIRING_SECONDS),
-            matches(view)
         );
         sides.push(other(
             "expiring",

@@ -3,8 +3,9 @@
 //! Each table gives one row for each identity, with a hash of its values. The hashes of the target are added, and those of the
 //! candidate subtracted.
 
-use super::blocks::{FIRST_BLOCK, LAST_BLOCK, WITH_DELETED_ROWS, is_visible_with_final, matches, place};
+use super::blocks::{FIRST_BLOCK, LAST_BLOCK, WITH_DELETED_ROWS, is_visible_with_final, place};
 use super::expiry::has_expired;
+use super::filter::{is_compared, prewhere};
 use super::hashes::{bits, key_values, new_hash, old_hash};
 use super::ranges::{in_partitions, in_range};
 use super::shards::{arrives_last, belongs_to, everywhere, watermark};
@@ -121,12 +122,12 @@ impl Rows<'_> {
         }
         let end = watermark(self.method, &self.query.copied);
         format!(
-            "__key NOT IN (SELECT {} FROM {} WHERE {} AND {FIRST_BLOCK} < {end} AND {LAST_BLOCK} >= {end} \
-             AND _block_number BETWEEN {end} AND {LAST_BLOCK}{})",
+            "__key NOT IN (SELECT {} FROM {}{} WHERE {} AND {FIRST_BLOCK} < {end} AND {LAST_BLOCK} >= {end} \
+             AND _block_number BETWEEN {end} AND {LAST_BLOCK})",
             self.key(),
             self.table(),
+            prewhere([is_compared(self.method)]),
             self.in_the_scope(),
-            matches(self.method),
         )
     }
 
@@ -168,23 +169,21 @@ impl Rows<'_> {
         let OldPartition { selected, names, .. } = OldPartition::of(self.method, self.of_candidate);
         if !self.of_candidate {
             // A condition on the names of parts applies before FINAL.
-            conditions.push(format!(
-                "{FIRST_BLOCK} < {}{}",
-                watermark(self.method, &self.query.copied),
-                matches(self.method)
-            ));
+            conditions.push(format!("{FIRST_BLOCK} < {}", watermark(self.method, &self.query.copied)));
         }
         if let Some(Keys::Share { share, shares, .. }) = self.query.keys {
             conditions.push(format!("reinterpretAsUInt64(__key) % {shares} = {share}"));
             end = format!(" GROUP BY __key, {names}");
         }
+        let mut undeleted = None;
         if self.was_final() || (self.side().merges_rows() && self.query.keys.is_none()) {
             from += " FINAL";
             conditions.push(is_visible_with_final(self.side()));
         } else if self.query.keys.is_some() && self.method.skips_deleted_rows {
-            from += " PREWHERE _row_exists";
+            undeleted = Some("_row_exists".to_owned());
             end += WITH_DELETED_ROWS;
         }
+        from += &prewhere([undeleted, is_compared(self.method).filter(|_| !self.of_candidate)]);
         let floats = floats(self.method).enumerate().map(|(at, it)| {
             format!(", ifNotFinite(toFloat64(ifNull({}, 0)), 0) AS __float{at}", self.aggregated(it))
         });

@@ -4,6 +4,7 @@
 
 mod blocks;
 mod expiry;
+mod filter;
 mod hashes;
 mod history;
 mod keys;

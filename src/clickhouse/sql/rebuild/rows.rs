@@ -1,7 +1,8 @@
 //! Y-1, Y-2, Y-5: the SQL that copies, deletes and proves a rebuild's rows. No value leaves the server, but for the
 //! borders of ranges of the sorting key.
 
-use super::blocks::{FIRST_BLOCK, chunk_of, counts_of_parts, matches, stored_chunk, within};
+use super::blocks::{FIRST_BLOCK, chunk_of, counts_of_parts, stored_chunk, within};
+use super::filter::matches;
 use super::hashes::{by_column, key_values, landed_hash, old_hash, sharding_key};
 use super::shards::{everywhere, waiting};
 use super::sums::for_the_ledger;
@@ -30,8 +31,8 @@ pub(in crate::clickhouse) fn copy(method: &Method, chunk: &Chunk, until_seconds:
     let mut guards =
         vec![format!("NOT throwIf(NOT {}, 'too late', toInt32({TIMEOUT_EXCEEDED}))", in_time(until_seconds))];
     // The server may test conditions in any order, and a row that is not copied need not fit.
-    let if_copied = |misfit: &String| match &method.filter {
-        Some(filter) => format!("if(ifNull(({filter}) != 0, 0), {misfit}, 0)"),
+    let if_copied = |misfit: &String| match matches(method) {
+        Some(matches) => format!("if({matches}, {misfit}, 0)"),
         None => misfit.clone(),
     };
     for (code, column) in (MISFIT..).zip(inserted) {
@@ -151,10 +152,10 @@ fn number(value: &str) -> String {
     format!("SELECT '' AS __partition, toUInt64(ifNull({value}, 0)) AS __rows, toUInt64(0) AS __hash")
 }
 
-/// The parts know the first count, so the excluded partitions are not read.
+/// No index takes part in `countIf`.
 fn left_behind(method: &Method) -> String {
-    let old = table(&method.mapping.old.name);
-    number(&format!("(SELECT count() FROM {old}) - (SELECT count() FROM {old} WHERE 1{})", matches(method)))
+    let matches = matches(method).unwrap_or_else(|| "1".to_owned());
+    number(&format!("(SELECT countIf(NOT {matches}) FROM {})", table(&method.mapping.old.name)))
 }
 
 /// The list of its columns counts too, because that has the values for missing keys.
@@ -260,6 +261,7 @@ pub(in crate::clickhouse) fn ask(method: &Method, server: &ServerUuid, question:
         Question::LeftBehind => left_behind(method),
         Question::Today => text("toString(today())"),
         Question::Partitions { step } => storage::new_partitions(method, *step),
+        Question::Losses { step, now_seconds } => storage::losses(method, *step, *now_seconds),
         Question::Successors { of, step } => storage::successors(method, of, *step),
         Question::Rewritten(deletion) => number(&format!(
             "(SELECT sum(__all - __gone) FROM (SELECT count() AS __all, countIf({}) AS __gone FROM {candidate} GROUP BY _part HAVING __gone > 0))",

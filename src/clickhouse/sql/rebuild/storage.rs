@@ -1,12 +1,14 @@
-//! Y-19: the SQL that reads disks and volumes, and that shows which partitions the candidate will have.
+//! Y-19: the SQL that reads disks and volumes, and that shows which partitions and rows the candidate will have.
 
-use super::blocks::{WITH_DELETED_ROWS, matches};
+use super::blocks::WITH_DELETED_ROWS;
+use super::expiry::has_expired;
+use super::filter::{is_copied, matches, prewhere};
 use super::ranges::in_partitions;
 use crate::clickhouse::sql::aftermath::drop_limit;
 use crate::clickhouse::sql::{Inner, Sql, literal, literals, table};
 use publication_protocol::identity::Names;
 use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::rebuild::{Method, PART_LIMITS};
+use publication_protocol::unstable::rebuild::{Method, PART_LIMITS, RowFate};
 use std::collections::BTreeSet;
 
 /// A partition with fewer parts than these may never merge.
@@ -67,7 +69,7 @@ pub(super) fn new_partitions(method: &Method, step: u64) -> String {
          (SELECT sum(total_rows) FROM system.tables WHERE {})), 1000))) AS __hash \
          FROM (SELECT toUInt64(uniq(tuple(tuple({key})))) AS __rows, count() AS __count FROM {})",
         super::among("name", std::slice::from_ref(&method.mapping.old.name)),
-        sample(method, step, "")
+        sample(method, step, is_copied(method), "")
     )
 }
 
@@ -84,17 +86,40 @@ pub(super) fn successors(method: &Method, of: &BTreeSet<String>, step: u64) -> S
         "SELECT CAST({id}, 'String') AS __partition, toUInt64(__all - __own) AS __rows, toUInt64(0) AS __hash FROM \
          (SELECT count() AS __all, countIf({}) AS __own{selected} FROM {}) WHERE __own > 0 LIMIT 20000",
         in_partitions(Some(of)),
-        sample(method, step, &grouping)
+        sample(method, step, is_copied(method), &grouping)
     )
 }
 
-/// Selects the rows that would be copied, in one of `step` granules. The server reads no column of the others.
-fn sample(method: &Method, step: u64, clauses: &str) -> String {
-    let (undeleted, settings) =
-        if method.skips_deleted_rows { (" AND _row_exists", WITH_DELETED_ROWS) } else { ("", "") };
+/// The answer to `Question::Losses`.
+pub(super) fn losses(method: &Method, step: u64, now_seconds: u64) -> String {
+    let matches = matches(method).unwrap_or_else(|| "1".to_owned());
+    let is_null =
+        method.filter.as_ref().map_or_else(|| "0".to_owned(), |filter| format!("isNull(({filter}))"));
+    let expired = method.criteria.own_expiry.clone().map(|rules| has_expired(&rules, now_seconds));
+    let fate = format!(
+        "multiIf({is_null}, '{}', NOT {matches}, '{}', {} AND NOT {}, '{}', '{}')",
+        RowFate::Null,
+        RowFate::Unmatched,
+        expired.new,
+        expired.old,
+        RowFate::Expired,
+        RowFate::Kept,
+    );
     format!(
-        "{} PREWHERE intDiv(_part_offset, {GRANULE_ROWS}) % {step} = 0{undeleted} WHERE 1{}{clauses}{settings}",
+        "SELECT CAST({fate}, 'String') AS __partition, count() AS __rows, toUInt64(0) AS __hash FROM {}",
+        sample(method, step, None, " GROUP BY __partition")
+    )
+}
+
+/// Selects the rows that meet the condition, in one of `step` granules. The server reads no column of the others.
+fn sample(method: &Method, step: u64, condition: Option<String>, clauses: &str) -> String {
+    let is_sampled = format!("intDiv(_part_offset, {GRANULE_ROWS}) % {step} = 0");
+    let undeleted = method.skips_deleted_rows.then(|| "_row_exists".to_owned());
+    format!(
+        "{}{} WHERE {}{clauses}{}",
         table(&method.mapping.old.name),
-        matches(method)
+        prewhere([Some(is_sampled), undeleted]),
+        condition.as_deref().unwrap_or("1"),
+        if method.skips_deleted_rows { WITH_DELETED_ROWS } else { "" },
     )
 }

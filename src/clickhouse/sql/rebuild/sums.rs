@@ -1,7 +1,8 @@
 //! Y-15: the SQL that adds up the rows of whole parts, and what both queries of the comparison have in common.
 
-use super::blocks::{WITH_DELETED_ROWS, has_offsets, matches};
+use super::blocks::{WITH_DELETED_ROWS, has_offsets};
 use super::expiry::applies;
+use super::filter::{is_compared, prewhere};
 use super::hashes::{bits, key_values, landed_hash, of_columns, old_hash};
 use crate::clickhouse::sql::{Sql, hashable, identifier, literals, table};
 use publication_protocol::identity::ServerUuid;
@@ -95,21 +96,22 @@ pub(in crate::clickhouse) fn of_parts(
         selection += &format!(" AND {}", has_offsets(offsets));
     }
     let mut counted = selection.clone();
-    if !of_candidate && method.filter.is_some() {
+    let filter = is_compared(method).filter(|_| !of_candidate);
+    if filter.is_some() {
         let first = if let Rows::Visible(Some(offsets)) = rows { offsets.start } else { 0 };
         counted += &format!(" AND _part_offset = {first}");
-        selection += &matches(method);
     }
-    let (prewhere, settings) = match rows {
-        Rows::Masked => ("PREWHERE NOT _row_exists", WITH_DELETED_ROWS),
-        Rows::Visible(Some(_)) if method.skips_deleted_rows => ("PREWHERE _row_exists", WITH_DELETED_ROWS),
-        Rows::Visible(_) => ("", ""),
+    let (mask, settings) = match rows {
+        Rows::Masked => (Some("NOT _row_exists"), WITH_DELETED_ROWS),
+        Rows::Visible(Some(_)) if method.skips_deleted_rows => (Some("_row_exists"), WITH_DELETED_ROWS),
+        Rows::Visible(_) => (None, ""),
     };
+    let prewhere = prewhere([mask.map(str::to_owned), filter]);
     let OldPartition { selected, names, id } = OldPartition::of(method, of_candidate);
     // A server groups by one key faster than by two, and leaves out those that follow from another.
     let selected = selected.replace("_partition_id AS", "extract(_part, '^[^_]+') AS");
     let sums = format!(
-        "(SELECT _part, {selected}, {} AS __expiry, count() AS __count, sum({}) AS __sum FROM {name} {prewhere} {selection} \
+        "(SELECT _part, {selected}, {} AS __expiry, count() AS __count, sum({}) AS __sum FROM {name}{prewhere} {selection} \
          GROUP BY _part, {names}, __expiry{settings})",
         hour(method, of_candidate, started_seconds),
         addend(method, server, of_candidate),

@@ -6,6 +6,7 @@ mod definition;
 mod expiry;
 mod filter;
 mod history;
+mod losses;
 mod neighbours;
 mod outlook;
 mod rebalance;
@@ -218,6 +219,8 @@ pub(super) async fn survey(
         let largest = copiers.iter().max_by_key(|it| it.tables.old.parts.rows()).unwrap_or(first);
         *sample = Sample::take(port, request, &method, largest, storage.get(&largest.server.uuid)).await.ok();
     }
+    // These come first, because the status has room for only some warnings.
+    view.warnings.splice(..0, sample.iter().flat_map(|it| it.losses.warnings(size.rows)));
     outlook::show(view, &method, *sample, &storage, copiers.len());
 
     refusals.extend(check_partitions(&sources, variant.links_groups()).err());

@@ -1,6 +1,7 @@
 //! Y-19: tells the user how many partitions the new table will have, and whether it will fit. None of this refuses a rebuild.
 
 use super::PARTITIONS_MAX;
+use super::losses::Losses;
 use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::{Question, RebuildPort};
 use crate::driver::rebuild::reader::Reader;
@@ -28,6 +29,7 @@ pub(super) struct Sample {
     kept_per_mille: u64,
     /// Some cold rows share their new partition with hot ones.
     mixes_tiers: bool,
+    pub(super) losses: Losses,
 }
 
 impl Sample {
@@ -39,9 +41,13 @@ impl Sample {
         storage: Option<&Storage>,
     ) -> Result<Self, QueryError> {
         let (reader, old) = (Reader { port, method, server }, tables.old.parts.partitions().len() as u64);
-        let mut sample =
-            Self { partitions: Both { old, new: old }, kept_per_mille: 1_000, mixes_tiers: false };
         let step = tables.old.parts.rows().div_ceil(request.threshold(SAMPLE_ROWS)).max(1);
+        let mut sample = Self {
+            partitions: Both { old, new: old },
+            kept_per_mille: 1_000,
+            mixes_tiers: false,
+            losses: Losses::sample(&reader, step).await?,
+        };
         if !method.keeps_partitions() || method.filter.is_some() {
             for found in reader.ask(Question::Partitions { step }).await? {
                 (sample.partitions.new, sample.kept_per_mille) = (found.rows, found.hash);

@@ -35,7 +35,12 @@ pub(super) fn check_candidate(pairs: &[Pair<'_>]) -> Result<(), Finding> {
             && one.tables.map(Table::definition) == other.tables.map(Table::definition)
     };
     if !pairs.iter().all(|one| pairs.iter().all(|other| is_alike(one, other))) {
-        let message = "candidate: it must replicate between the same servers as the target, and each table needs one definition on all of them";
+        let replicates = |table: &Table| table.engine.starts_with("Replicated");
+        let message = if pairs.iter().all(|it| !replicates(it.tables.old) && replicates(it.tables.new)) {
+            "candidate: it would replicate between servers that each have a separate copy of the target, and a rebuild cannot join those; stop the writers, fill a replicated table from each copy with INSERT SELECT, and publish that"
+        } else {
+            "candidate: it must replicate between the same servers as the target, and each table needs one definition on all of them"
+        };
         return Err(Rule::Y1.blocks(ErrorCode::CandidateInvalid, message));
     }
     Ok(())
