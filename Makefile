@@ -17,8 +17,8 @@ help:
 	  'make acceptance  every scenario and field case on both server lines; writes target/acceptance-report.json' \
 	  'make e2e-binary  make acceptance on your own server, CLICKHOUSE_BINARY=/path/to/clickhouse' \
 	  'make e2e-kind    the operator and ClickHouse as pods of kind: the official images where Docker runs, and otherwise or with IMAGES=local images that are assembled here' \
-	  'make e2e-pods    that on the local images, and then under the Altinity operator on a local node (root; Debian 12)' \
-	  'make node        that node alone, for KUBECONFIG=target/node/kubeconfig; make node-down ends it' \
+	  'make e2e-pods    that on the local images, and then under the Altinity operator (root; Debian 12)' \
+	  'make node        an empty kind cluster on the local images, for KUBECONFIG=target/node/kubeconfig; make node-down ends it' \
 	  'make chaos       publications while everything is killed and cut, on seeds 1 to 3 (CHAOS_SEEDS=1..40 runs more)' \
 	  'make soak        hours of it: large model configurations, 200,000 simulated runs, 400 tables against plain SQL, chaos on seeds 1 to 40' \
 	  'make mutants     which changes of the protocol crate no test notices (ONLY="authority/mod.rs" tries one file)' \
@@ -89,15 +89,12 @@ e2e-kind:
 	@tools/e2e-pods --on kind
 
 node:
-	@tools/setup node
-	@tools/node up
+	@tools/kind-cluster empty
 
-node-down:
-	@tools/node down
+node-down: kind-down
 
 e2e-pods:
 	@tools/e2e-pods
-	@tools/setup altinity
 	@tools/e2e-pods --on altinity
 
 chaos: tools build

@@ -1,8 +1,7 @@
-// The cluster's DNS server: CoreDNS with the few plugins that the local node's Corefile names.
+// The cluster's DNS server: CoreDNS with the few plugins that kind/local/Corefile names.
 package main
 
 import (
-	_ "github.com/coredns/coredns/plugin/bind"
 	_ "github.com/coredns/coredns/plugin/errors"
 	_ "github.com/coredns/coredns/plugin/health"
 	_ "github.com/coredns/coredns/plugin/kubernetes"

@@ -7,8 +7,6 @@ import shutil
 import tarfile
 from pathlib import Path
 
-from host import PACKAGES
-
 LEFT_OUT = shutil.ignore_patterns("__pycache__", "*.pyc")
 
 
@@ -82,11 +80,3 @@ def archive(root: Path, out: Path, *tags: str, **config: object) -> None:
                 info = tarfile.TarInfo(path)
                 info.size = len(data)
                 tar.addfile(info, io.BytesIO(data))
-
-
-def pause(out, tag):
-    """What holds a pod's namespaces."""
-    root = out.with_suffix(".root")
-    (root / "bin").mkdir(parents=True)
-    shutil.copy2(PACKAGES / "bin/busybox", root / "bin/busybox")
-    archive(root, out, tag, User="65535:65535", Entrypoint=["/bin/busybox", "sleep", "2147483647"])

@@ -7,7 +7,8 @@ import secrets
 import urllib.parse
 from functools import cached_property
 
-from beds import SPACE, LocalNode, Operated
+from beds import SPACE, Operated
+from cluster import WORKERS, LocalCluster
 from kube import READY_S, TOOLS, printed, run, until
 
 NAMESPACE = "clickhouse"
@@ -19,13 +20,14 @@ def snippet(name: str) -> str:
     return printed("docs/getting-started/installers.md", f"<!-- snippet: altinity-{name} -->")
 
 
-class Node(LocalNode):
+class AltinityCluster(LocalCluster):
     name = "altinity"
-    local_images = (*LocalNode.local_images, "altinity")
+    local_setup = ("node", "altinity")
+    local_images = {**LocalCluster.local_images, "altinity": WORKERS}
 
 
 class Bed(Operated):
-    def __init__(self, where: Node, again: bool) -> None:
+    def __init__(self, where: AltinityCluster, again: bool) -> None:
         super().__init__(where, again)
         if not again:
             where.up()

@@ -1,7 +1,6 @@
-"""Where the pods run: kind, or the local node for the Altinity cases."""
+"""What the cases find on the kind cluster: the chart's operator, and ClickHouse in pods."""
 import json
 import secrets
-import subprocess
 from pathlib import Path
 
 from cluster import WORKERS, Cluster
@@ -17,43 +16,10 @@ VALUES = ["image.repository=publication-operator", "image.tag=e2e", "image.pullP
           "networkPolicy.enabled=true", "metrics.service.enabled=true", "leaderElection.leaseDurationSeconds=8"]
 
 
-class LocalNode:
-    name, members = "pods", "kind/local"
-    images = "local"
-    local_images: tuple[str, ...] = ("member", "keeper")
-    # Whether it was started here: nobody else's is taken down.
-    ours = False
-    kubeconfig = ROOT / "target/node/kubeconfig"
-
-    def up(self) -> None:
-        run("tools/node", "up")
-        self.ours = True
-        Kubernetes(self.kubeconfig).kubectl("label", "nodes", "--all", "node-role.kubernetes.io/control-plane=")
-        for image in self.local_images:
-            self._image(image)
-
-    def operator_image(self) -> None:
-        self._image("operator")
-
-    @staticmethod
-    def _image(name):
-        archive = f"target/images/{name}.tar"
-        run("tools/image", name, archive)
-        run("tools/node", "import", archive)
-
-    @staticmethod
-    def on_node(_node: str, *command: str) -> str:
-        return run("tools/node", "exec", *command)
-
-    @staticmethod
-    def down():
-        return subprocess.run(["tools/node", "down"], cwd=ROOT, check=False).returncode
-
-
 class Operated(Kubernetes):
     """A Kubernetes cluster that gets the chart's operator."""
 
-    def __init__(self, where: LocalNode | Cluster, again: bool) -> None:
+    def __init__(self, where: Cluster, again: bool) -> None:
         super().__init__(where.kubeconfig)
         self.where = where
         where.ours = again
@@ -85,8 +51,6 @@ class Operated(Kubernetes):
 
 class Bed(Operated):
     """A cluster with two members, one Keeper, and the operator as `helm install --wait` leaves it."""
-
-    where: Cluster
 
     def __init__(self, where: Cluster, again: bool = False) -> None:
         super().__init__(where, again)

@@ -99,8 +99,7 @@ class Cluster:
         if obstacles := self.obstacles():
             raise RuntimeError("\n".join(obstacles))
         say(f"using the {self.images} images")
-        for part in self.local_setup if self.is_local else ("kind",):
-            build("tools/setup", part)
+        build("tools/setup", *(self.local_setup if self.is_local else ("kind",)))
         # Nodes that idle would slow the compiler down.
         build("tools/static")
         shutil.rmtree(LOGS, ignore_errors=True)
@@ -152,7 +151,7 @@ class Cluster:
     def on_node(self, node: str, *command: str) -> str:
         return self.docker("exec", node, *command)
 
-    def down(self) -> int:
+    def down(self) -> None:
         """Keeps the logs of the nodes and their pods, and removes the rest. A second Ctrl-C does not interrupt that."""
         for ending in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
             signal.signal(ending, signal.SIG_IGN)
@@ -166,7 +165,6 @@ class Cluster:
         own_engine.stop()
         KUBECONFIG.unlink(missing_ok=True)
         say(f"the cluster is gone, and its logs are in {LOGS.relative_to(ROOT)}" if was_up else "no cluster is up")
-        return 0
 
 
 class LocalCluster(Cluster):

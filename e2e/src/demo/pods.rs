@@ -12,7 +12,7 @@ use crate::workdir::WorkDir;
 use crate::zookeeper::ZooKeeper;
 
 pub async fn start(ui: &Terminal, external: &External) -> Result<Environment, Failure> {
-    ui.title("1  Set-up: ClickHouse, Keeper and the operator are pods of a Kubernetes node");
+    ui.title("1  Set-up: ClickHouse, Keeper and the operator are pods of a kind cluster");
     let kubeconfig = PathBuf::from(std::env::var_os("KUBECONFIG").context("KUBECONFIG")?);
     let work = WorkDir::temporary("demo")?;
     let control_plane = ControlPlane::elsewhere(&kubeconfig, &work.subdir("kubernetes")?).await?;
