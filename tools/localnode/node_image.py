@@ -83,7 +83,10 @@ def add_volumes(root: Path) -> None:
     objects: list[object] = [storage_class]
     for name, count in VOLUMES.items():
         for number in range(count):
-            (root / f"var/volumes/{number}").mkdir(parents=True, exist_ok=True)
+            folder = root / f"var/volumes/{number}"
+            folder.mkdir(parents=True, exist_ok=True)
+            # Like those of kind's provisioner, it is writable for a pod without an fsGroup.
+            folder.chmod(0o777)
             objects.append(volume(name, number))
     (root / "kind/manifests/default-storage.yaml").write_text("\n---\n".join(map(json.dumps, objects)), encoding="utf-8")
 

@@ -77,19 +77,22 @@ def output_of(bed: Bed, namespace: str, job: str) -> str:
 
 
 @contextmanager
-def inserts_into(bed: Bed, table: str) -> Iterator[list[str]]:
-    """Creates the table and keeps inserting. Afterwards every pod must have the new key, and each acknowledged row once."""
+def inserts_into(bed: Bed, table: str, months: int = 1) -> Iterator[list[str]]:
+    """Creates the table with that many partitions, and keeps inserting into the newest.
+
+    Afterwards every pod must have the new key, and each acknowledged row once.
+    """
     members, stop = bed.members, Event()
-    insert = f"INSERT INTO shop.{table} (id, user_id, at) SELECT number, number % 97, now() FROM numbers"
+    insert = f"INSERT INTO shop.{table} (id, user_id, at) SELECT number, number % 97, now()"
     members.sql("ch-0", f"DROP TABLE IF EXISTS shop.{table} ON CLUSTER main SYNC")
     members.sql("ch-0", f"CREATE TABLE shop.{table} ON CLUSTER main {EVENTS}")
-    members.sql("ch-0", f"{insert}({ROWS})")
+    members.sql("ch-0", f"{insert} - toIntervalMonth(number % {months}) FROM numbers({ROWS})")
 
     def write() -> int:
         rows = ROWS
         while not stop.wait(0.5):
             try:
-                members.sql(PODS[rows % 2], f"{insert}({rows}, 1)")
+                members.sql(PODS[rows % 2], f"{insert} FROM numbers({rows}, 1)")
                 rows += 1
             except RuntimeError as error:
                 # The guide tells writers to retry these two.
@@ -113,7 +116,7 @@ def inserts_into(bed: Bed, table: str) -> Iterator[list[str]]:
              check("rows by pod, and whether each is there once", ids, [f"{rows}\t1"] * 2)]
 
 
-def apply_rebuild(bed: Bed, name: str, target: str = "clicks", **spec: str) -> None:
+def apply_rebuild(bed: Bed, name: str, target: str = "clicks", **spec: object) -> None:
     bed.apply({"apiVersion": "clickhouse.dpone.dev/v1alpha1", "kind": "TableRebuild", "metadata": {"name": name, "namespace": SPACE},
                "spec": {"clusterRef": {"name": "analytics", "namespace": "platform"}, "database": "shop", "target": target,
                         "definition": {"orderBy": KEY}, **spec}})

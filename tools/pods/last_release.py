@@ -6,12 +6,14 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from beds import OPERATOR, SPACE, Bed
-from first_rebuild import INIT, apply_rebuild, command, inserts_into, reason_of, unregistered
-from kube import READY_S, ROOT, check, run
+from first_rebuild import INIT, ROWS, apply_rebuild, command, inserts_into, reason_of, unregistered
+from kube import ROOT, check, run, until
 from processes import operators
 
 COMMIT, VERSION = "59aea534", "0.1.5"
 TABLE = "visits"
+# At this rate the operator copies one partition every ten seconds, so the copy outlasts the timeout of helm upgrade.
+PARTITIONS, BYTES_PER_SECOND = 50, 500
 
 
 @contextmanager
@@ -32,19 +34,25 @@ def versions(bed: Bed) -> list[str]:
     return [bed.kubectl("-n", OPERATOR, "exec", pod, "--", "/publication-operator", "--version").split()[1] for pod in operators(bed)]
 
 
+def copied_rows(bed: Bed) -> int:
+    status = bed.get("tablerebuild", TABLE, "-n", SPACE).get("status", {})
+    return int(status.get("progress", {}).get("copy", {}).get("rowsDone", 0))
+
+
 def release_replaced(bed: Bed) -> list[str]:
-    """helm upgrade replaces the last release while its rebuild follows inserts: the new operator switches to the same new table"""
+    """helm upgrade replaces the last release in the middle of its copy, under inserts: the new operator fills the same new table"""
     current = tomllib.loads((ROOT / "Cargo.toml").read_text(encoding="utf-8"))["workspace"]["package"]["version"]
-    rebuild = ("-n", SPACE, f"tablerebuild/{TABLE}")
-    with registered_with_release(bed), inserts_into(bed, TABLE) as seen:
-        apply_rebuild(bed, TABLE, target=TABLE, cutover="Manual")
-        bed.kubectl("wait", *rebuild, "--for=jsonpath={.status.phase}=CaughtUp", f"--timeout={READY_S}s")
-        (filled,) = bed.members.tables(f"{TABLE}__pub")[0].values()
-        seen.append(check("versions that began the rebuild", versions(bed), [VERSION] * 2))
+    with registered_with_release(bed), inserts_into(bed, TABLE, PARTITIONS) as seen:
+        apply_rebuild(bed, TABLE, target=TABLE, maxBytesPerSecond=BYTES_PER_SECOND)
+        before = until("the copy has begun", lambda: copied_rows(bed) or None)
+        (begun,) = bed.members.tables(f"{TABLE}__pub")[0].values()
+        seen.append(check("versions that began the copy", versions(bed), [VERSION] * 2))
 
         bed.apply_crds()
         bed.install()
         seen.append(check("versions that finish it", versions(bed), [current] * 2))
-        bed.kubectl("patch", *rebuild, "--type=merge", "-p", '{"spec": {"cutover": "Automatic"}}')
+        after = copied_rows(bed)
+        seen.append(check(f"whether rows are left, with {before} copied before the upgrade and {after} after it", after < ROWS, True))
+        bed.kubectl("-n", SPACE, "patch", f"tablerebuild/{TABLE}", "--type=merge", "-p", '{"spec": {"maxBytesPerSecond": null}}')
         reason_of(bed, TABLE)
-    return [*seen, check("the live table by pod", [tables[TABLE] for tables in bed.members.tables(TABLE)], [filled] * 2)]
+    return [*seen, check("the live table by pod", [tables[TABLE] for tables in bed.members.tables(TABLE)], [begun] * 2)]
