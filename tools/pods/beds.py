@@ -91,7 +91,11 @@ class Bed(Operated):
         self.kubectl("apply", "-f", "kind/publication-cluster.yaml")
         self.members.everywhere(f"CREATE USER OR REPLACE publisher IDENTIFIED BY '{self.members.password}'")
         self.store_password()
-        printed = run("target/image/publication-operator", "grants", "--cluster", "analytics", "-n", "platform", "-o", "json", env=self.env)
+        self.grant()
+
+    def grant(self, *options: str) -> None:
+        """Runs on every member what `grants` prints with these options."""
+        printed = run("target/image/publication-operator", "grants", "--cluster", "platform/analytics", "-o", "json", *options, env=self.env)
         for statement in json.loads(printed)["statements"]:
             self.members.everywhere(statement["sql"])
 

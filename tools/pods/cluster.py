@@ -100,6 +100,7 @@ class Cluster:
             raise RuntimeError("\n".join(obstacles))
         say(f"using the {self.images} images")
         build("tools/setup", *(self.local_setup if self.is_local else ("kind",)))
+        say("compiling the operator, which takes about 15 minutes on two cores the first time")
         # Nodes that idle would slow the compiler down.
         build("tools/static")
         shutil.rmtree(LOGS, ignore_errors=True)
