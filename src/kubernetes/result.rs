@@ -1,12 +1,14 @@
 //! Keeps an object that has finished from running again when a backup is restored (H-4).
 //!
-//! A restored object has a new UID and no status, but it keeps its annotations. So one annotation has the object's UID, its name
-//! and the main fields of its final status. An object of that name with another UID gets that status back, and does nothing else.
+//! A restored object has a new UID and no status, but it keeps its annotations. So one annotation has the object's UID, its name,
+//! a digest of its spec and the main fields of its final status. An object of that name with another UID gets that status back, and does nothing else.
 
 use super::writes::{patch_metadata, write_status};
 use super::written::Written;
 use kube::core::NamespaceResourceScope;
 use kube::{Client, Resource, ResourceExt};
+use publication_protocol::canonical::Digest;
+use publication_protocol::code::ErrorCode;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -47,9 +49,17 @@ const RESTORED: &str = "restored from a backup, and not run again";
 struct Note {
     uid: String,
     name: String,
+    spec: String,
     /// It is missing while a TableRebuild runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     status: Option<Value>,
+}
+
+/// A spec that an earlier release has noted must keep its digest, so a new field must be left out while it has its default.
+fn digest_of_spec(object: &impl Serialize) -> String {
+    let mut spec = json!(object)["spec"].take();
+    spec.sort_all_objects();
+    Digest::of_bytes(spec.to_string().as_bytes()).short()
 }
 
 /// A copy under another name is a new request, so its annotation does not count.
@@ -73,20 +83,25 @@ pub(crate) fn has_result(object: &impl ResourceExt) -> bool {
 }
 
 /// The annotations to add to an object that has finished with this status, or that begins to run without one.
-pub(crate) fn annotations(object: &impl ResourceExt, status: Option<&Value>) -> Value {
+pub(crate) fn annotations(object: &(impl ResourceExt + Serialize), status: Option<&Value>) -> Value {
     let is_noted = if status.is_some() { has_result(object) } else { note(object).is_some() };
     if is_noted {
         return json!({});
     }
-    let note =
-        Note { uid: object.uid().unwrap_or_default(), name: object.name_any(), status: status.map(summary) };
+    let note = Note {
+        uid: object.uid().unwrap_or_default(),
+        name: object.name_any(),
+        spec: digest_of_spec(object),
+        status: status.map(summary),
+    };
     json!({RESULT_ANNOTATION: json!(note).to_string()})
 }
 
 /// Annotates an object that has finished with this status and has no finalizer to remove.
 pub(crate) async fn keep<K>(client: &Client, object: &K, status: &impl Serialize) -> kube::Result<()>
 where
-    K: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + DeserializeOwned + Debug,
+    K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>,
+    K: Clone + Serialize + DeserializeOwned + Debug,
 {
     if has_result(object) || object.meta().deletion_timestamp.is_some() {
         return Ok(());
@@ -104,11 +119,12 @@ where
     K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>,
     K: Clone + Serialize + DeserializeOwned + Debug,
 {
-    let Some(earlier) = earlier_note(object).and_then(|note| note.status) else { return Ok(false) };
+    let Some(Note { spec, status: Some(earlier), .. }) = earlier_note(object) else { return Ok(false) };
     if !json!(object)["status"].is_null() {
         return Ok(false);
     }
-    let status = restored(&earlier, object.meta().generation);
+    let status = if spec == digest_of_spec(object) { restored(&earlier) } else { refused(&earlier) };
+    let status = of_generation(status, object.meta().generation);
     written.note(&write_status(client, object, &status, object.resource_version()).await?);
     tracing::info!("the object was {RESTORED}");
     Ok(true)
@@ -134,13 +150,42 @@ fn summary(status: &Value) -> Value {
     kept
 }
 
-fn restored(earlier: &Value, generation: Option<i64>) -> Value {
+fn restored(earlier: &Value) -> Value {
     // Authors can write annotations, so only the same fields are taken from it.
     let mut status = summary(earlier);
-    let Some(conditions) = status.get_mut("conditions").and_then(Value::as_array_mut) else { return status };
-    for condition in conditions {
+    for condition in status.get_mut("conditions").and_then(Value::as_array_mut).into_iter().flatten() {
         condition["message"] =
             format!("{RESTORED}: {}", condition["message"].as_str().unwrap_or_default()).into();
+    }
+    status
+}
+
+/// The status of a copy whose spec was edited. It has the fields that the earlier status shows its kind to have.
+fn refused(earlier: &Value) -> Value {
+    let message = format!(
+        "the annotation {RESULT_ANNOTATION} has the result of another spec, so nothing was done; create the object without it"
+    );
+    let conditions = |all: &[(&str, &str)]| -> Value {
+        let time = &earlier["conditions"][0]["lastTransitionTime"];
+        let condition = |(kind, status): &(&str, &str)| json!({"type": kind, "status": status, "reason": "SpecInvalid", "message": message, "lastTransitionTime": time});
+        all.iter().chain(&[("Ready", "False"), ("Stalled", "True")]).map(condition).collect()
+    };
+    match (earlier.get("outcome"), earlier.get("completionTime")) {
+        (Some(_), time) => json!({
+            "outcome": "Failed",
+            "error": {"code": ErrorCode::SpecInvalid.as_str(), "rule": "H-4", "message": message},
+            "completionTime": time,
+            "conditions": conditions(&[("Succeeded", "False")]),
+        }),
+        // This is a prune, and the last is a verdict.
+        (None, Some(time)) => json!({"error": message, "completionTime": time}),
+        (None, None) => json!({"conditions": conditions(&[("Applied", "False"), ("Refused", "True")])}),
+    }
+}
+
+fn of_generation(mut status: Value, generation: Option<i64>) -> Value {
+    let Some(conditions) = status.get_mut("conditions").and_then(Value::as_array_mut) else { return status };
+    for condition in conditions {
         condition["observedGeneration"] = generation.into();
     }
     status["observedGeneration"] = generation.into();

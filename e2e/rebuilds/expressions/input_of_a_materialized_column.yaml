@@ -9,7 +9,7 @@ steps:
   - rebuild: {candidate: target__pub_new, columns: {person: person + 1}, cutover: Manual}
   - expect:
       status: CaughtUp
-      warnings: [column bucket keeps, "--set bucket=arrayMap((`person`) -> (person % 16), [CAST((person + 1), 'UInt64')])[1]"]
+      warnings: [column bucket keeps, "bucket=arrayMap((", ") -> (person % 16), [CAST((person + 1), 'UInt64')])[1]"]
   - rebuild:
       candidate: target__pub_other
       columns: {person: person + 1, bucket: "arrayMap((`person`) -> (person % 16), [CAST((person + 1), 'UInt64')])[1]"}

@@ -417,11 +417,11 @@ fn outdated_columns(mapping: &Mapping) -> impl Iterator<Item = String> {
     let copied = mapping.inserted.iter().filter(|it| matches!(it.source, Source::Namesake { .. }));
     copied.filter(|it| it.column.kind == "MATERIALIZED").filter_map(move |Inserted { column, .. }| {
         let input = reads(&column.default, &mapping.new.columns).into_iter().find(is_set)?;
+        let option = format!("{}={}", column.name, mapping.on_old(&column.default));
+        let for_a_shell = ['\\', '"', '`', '$'].iter().fold(option, |text, it| text.replace(*it, &format!("\\{it}")));
         Some(format!(
-            "column {0} keeps the values that were computed from the old {1}; to compute it again, add it to spec.columns (--set {0}={2})",
-            column.name,
-            input.name,
-            mapping.on_old(&column.default),
+            "column {} keeps the values that were computed from the old {}; to compute it again, add it to spec.columns (--set \"{for_a_shell}\")",
+            column.name, input.name,
         ))
     })
 }

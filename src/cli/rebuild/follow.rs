@@ -13,6 +13,7 @@ use crate::cli::status::changes::seconds;
 use crate::cli::submit::{Stop, exit_code, note};
 use crate::cli::target::{Table, has_ended};
 use crate::cluster_access::rebuild::{candidate, variant};
+use crate::kubernetes::result::is_restored;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt;
 use publication_protocol::code::ErrorCode;
@@ -354,10 +355,15 @@ fn switched(object: &TableRebuild, status: &TableRebuildStatus) -> String {
     } else {
         ("its new definition on every replica", way_back(object))
     };
+    let pauses = Vec::from_iter(status.pause_milliseconds.iter().map(shown)).join(" and ");
+    let how = if pauses.is_empty() && is_restored(object) {
+        "This object was restored from a backup, and not run again.".to_owned()
+    } else {
+        format!("Inserts were paused for {pauses}.")
+    };
     format!(
-        "{} has {has}. Inserts were paused for {}.\n{}{}{}The old table is retained as {}.{more}",
+        "{} has {has}. {how}\n{}{}{}The old table is retained as {}.{more}",
         Table::of_rebuild(object).name(),
-        Vec::from_iter(status.pause_milliseconds.iter().map(shown)).join(" and "),
         status.comparison.as_ref().map(|it| compared(it, object.spec.backfill.is_some())).unwrap_or_default(),
         left_behind(object, status),
         sizes(status),

@@ -295,7 +295,8 @@ async fn rights_of_the_operator(s: &mut Stage) -> Result<()> {
         ("patch", GROUP, "publicationclusters", true),
         ("delete", GROUP, "publicationclusters", false),
         ("create", GROUP, "publicationverdicts", false),
-        ("patch", GROUP, "publicationverdicts", false),
+        // The annotation with its result.
+        ("patch", GROUP, "publicationverdicts", true),
         ("create", GROUP, "publicationapprovals", false),
         ("patch", GROUP, "publicationapprovals", false),
         ("create", GROUP, "publicationsets", true),

@@ -122,6 +122,14 @@ async fn finished_rebuild(s: &mut Stage, is_backed_up_at_its_end: bool) -> Resul
     for field in ["outcome", "completionTime", "retainedTable"] {
         expect(field, &again[field], &first[field])?;
     }
+    // An edited copy must not show the result of the original.
+    let mut edited = finished.clone();
+    edited[0]["spec"]["definition"] = json!({"orderBy": "day"});
+    s.cancel_rebuild().await?;
+    restore(s, &edited).await?;
+    let refused = concluded(s, Kind::Rebuild, &s.database).await?;
+    expect("outcome", &text(&refused["outcome"]), &"Failed")?;
+    expect_in(text(&refused["error"]["message"]), "the result of another spec")?;
     // The same manifest, applied on purpose, runs.
     s.cancel_rebuild().await?;
     s.env.apply(&defined(s, &s.database, &spec)).await?;
