@@ -4,9 +4,9 @@ notOn: "24.8"
 steps:
   - sql: |
       CREATE TABLE target (id UInt64, account UInt64) ENGINE = ReplicatedMergeTree('/{db}/target', 'r1') ORDER BY id;
-      CREATE TABLE target__pub_new (id UInt64, account UInt64, PROJECTION totals (SELECT account, count() GROUP BY account))
+      CREATE TABLE target__pub_new (id UInt64, account UInt64, PROJECTION by_account (SELECT * ORDER BY account))
         ENGINE = ReplicatedMergeTree('/{db}/target__pub_new', 'r1') ORDER BY id
-        SETTINGS lightweight_mutation_projection_mode = 'rebuild';
+        SETTINGS lightweight_mutation_projection_mode = 'rebuild', index_granularity = 128;
       INSERT INTO target SELECT number, number % 10 FROM numbers(10000);
   - rebuild: {candidate: target__pub_new, cutover: Manual}
   - expect: {status: CaughtUp}
@@ -15,5 +15,5 @@ steps:
   - change: {cutover: Automatic}
   - expect: {status: Succeeded}
   - rows:
-      of: SELECT account, count() FROM target GROUP BY account SETTINGS force_optimize_projection = 1
-      equal: SELECT number, 990 FROM numbers(10)
+      of: SELECT id FROM target WHERE account = 3 SETTINGS force_optimize_projection = 1
+      equal: SELECT number FROM numbers(100, 9900) WHERE number % 10 = 3

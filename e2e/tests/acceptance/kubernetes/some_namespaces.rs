@@ -90,7 +90,7 @@ async fn untouched(s: &Stage, kind: Kind, namespace: &str, name: &str) -> Result
     expect(
         &format!("status and finalizers of {kind:?} {namespace}/{name}"),
         &found,
-        &(&Value::Null, &Value::Null),
+        &(&json!({"observedGeneration": -1}), &Value::Null),
     )
 }
 

@@ -119,7 +119,7 @@ fn sample(method: &Method, step: u64, condition: Option<String>, clauses: &str) 
         "{}{} WHERE {}{clauses}{}",
         table(&method.mapping.old.name),
         prewhere([Some(is_sampled), undeleted]),
-        condition.as_deref().unwrap_or("1"),
+        condition.unwrap_or_else(|| "1".to_owned()),
         if method.skips_deleted_rows { WITH_DELETED_ROWS } else { "" },
     )
 }
