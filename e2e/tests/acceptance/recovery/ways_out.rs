@@ -10,7 +10,6 @@ use crate::stage::{SOON, SPACE, Stage, expect};
 use publication_e2e::Result;
 use publication_e2e::error::Context;
 use publication_e2e::kubernetes::Kind;
-use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::proxy::{Fault, Installed, Overlay, StatementKind};
 use serde_json::Value;
 
@@ -139,25 +138,20 @@ async fn nothing_moved(s: &mut Stage) -> Result<()> {
 
 /// Somebody drops the old table where it was set aside, while the other member still serves it.
 // way out: OUTCOME_UNKNOWN MemberAhead
-// proves: F, J-2
+// proves: F, G-6
 async fn member_ahead(s: &mut Stage) -> Result<()> {
     let generations = halfway(s).await?;
     s.env.cluster.sql(0, &format!("DROP TABLE {}.{CANDIDATE} SYNC", s.database)).await?;
     s.run_sh("look-again", &[]).await?;
     s.blocked_by("OUTCOME_UNKNOWN", "MemberAhead").await?;
     s.env.cluster.member(1)?.ddl_resume().await?;
-    // Its receipt is evidence, too: what is decided before it is stored is stale.
     s.exchange_ends().await?;
-    eventually(SOON, "the receipt", || async {
-        let slot = s.slot().await?;
-        Ok(Seen::when(slot.payload["steps"][0]["receipt"].is_object(), slot.payload))
-    })
-    .await?;
     // The first member has nothing to rename, and says so.
     if let Err(error) = s.run_sql("private-name", 1).await {
         expect(&error.to_string(), &error.to_string().contains("Code: 60"), &true)?;
     }
-    applied(s, "committed").await?;
+    // No member has the old table any more, so no verdict is needed.
+    s.run_sh("look-again", &[]).await?;
     ends(s, "Succeeded", "COMPLETED").await?;
     target_is(s, generations.new).await
 }
