@@ -32,7 +32,7 @@ fn first_rows() -> String {
 
 /// This fault for a statement that copies a chunk.
 pub fn on_copy(fault: Fault) -> Rule {
-    Rule::new(fault).kind(StatementKind::Insert).containing("throwIf")
+    Rule::new(fault).kind(StatementKind::Insert).containing("'too late'")
 }
 
 /// The second statement of the copy runs, but the operator does not learn that.

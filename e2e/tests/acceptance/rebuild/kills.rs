@@ -85,7 +85,7 @@ impl Step {
         let lift = |table| format!("`{table}` RESET SETTING max_parts_in_total");
         Some(match self {
             NumberBlocks => (StatementKind::Alter, "MODIFY SETTING enable_block_number_column".to_owned()),
-            CopyChunk => (StatementKind::Insert, "throwIf".to_owned()),
+            CopyChunk => (StatementKind::Insert, "'too late'".to_owned()),
             RecordPause => (StatementKind::Update, PAUSED.to_owned()),
             PauseFeeder => (StatementKind::Alter, pause(feeder?)),
             PauseTarget => (StatementKind::Alter, pause(target)),

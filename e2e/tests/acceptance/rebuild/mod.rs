@@ -123,7 +123,7 @@ async fn under_writers(s: &mut Stage) -> Result<()> {
     s.inlets().await?;
     let writers = s.writers(ALL_WAYS).await?;
     s.env.cluster.sql_everywhere("SYSTEM FLUSH LOGS").await?;
-    let copied = s.env.rule(on(s, Fault::HoldAnswer, StatementKind::Insert, "throwIf"))?;
+    let copied = s.env.rule(on(s, Fault::HoldAnswer, StatementKind::Insert, "'too late'"))?;
     let sealed = s.env.rule(on(s, Fault::HoldRequest, StatementKind::Update, SEALED))?;
     let failed_before = failed_buffer_flushes(s).await?;
     s.rebuild(json!({})).await?;

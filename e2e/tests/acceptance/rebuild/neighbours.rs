@@ -111,7 +111,8 @@ async fn recurring_deletes(s: &mut Stage) -> Result<()> {
         s.on_first(&format!("INSERT INTO {{db}}.events {values} FROM numbers({first}, 100)")).await?;
     }
     // By then the first chunk is proved.
-    let hold_second_chunk = || s.env.rule(on(s, Fault::HoldAnswer, StatementKind::Insert, "throwIf").nth(2));
+    let hold_second_chunk =
+        || s.env.rule(on(s, Fault::HoldAnswer, StatementKind::Insert, "'too late'").nth(2));
     let mut held = hold_second_chunk()?;
     s.rebuild(json!({"maxChunkRows": 100})).await?;
     for label in 0..DELETES {

@@ -240,7 +240,7 @@ impl<'a> Trial<'a> {
     /// Holds the answer to the `nth` chunk from now on.
     pub fn hold_chunk(&self, nth: usize) -> Result<Installed> {
         let rule = Rule::new(Fault::HoldAnswer).kind(StatementKind::Insert);
-        self.stage.env.rule(rule.containing(&self.candidate).containing("throwIf").nth(nth))
+        self.stage.env.rule(rule.containing(&self.candidate).containing("'too late'").nth(nth))
     }
 
     /// Waits until the chunk is held. Gives the status instead if the copy ends before that.

@@ -15,7 +15,7 @@ struct Leak(AtomicUsize);
 
 impl Rewriter for Leak {
     fn rewrite(&self, Statement { kind, text, .. }: &Statement) -> Option<String> {
-        let is_copy = *kind == StatementKind::Insert && text.contains("throwIf");
+        let is_copy = *kind == StatementKind::Insert && text.contains("'too late'");
         (is_copy && self.0.fetch_add(1, Ordering::SeqCst) == 1)
             .then(|| text.replace("WHERE _partition_id", "WHERE id % 2 = 0 AND _partition_id"))
     }

@@ -121,7 +121,7 @@ fn judge_status(status: &Value, expected: &Expectation) -> Result<()> {
 }
 
 async fn once(database: &Database<'_>, chunk: usize, sql: &str, stopped: &Notify) -> Result<()> {
-    let rule = Rule::new(Fault::HoldAnswer).kind(StatementKind::Insert).containing("throwIf").nth(chunk);
+    let rule = Rule::new(Fault::HoldAnswer).kind(StatementKind::Insert).containing("'too late'").nth(chunk);
     let held = database.proxy.rule(rule);
     tokio::select! {
         reached = held.reached(1, LONG) => reached?,

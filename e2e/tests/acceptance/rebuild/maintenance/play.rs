@@ -120,7 +120,7 @@ impl Run<'_> {
         let trial = self.trial;
         let is_caught_up = |status: &Value| status["phase"] == "CaughtUp";
         let chunk = |fault, nth| {
-            self.hold(Rule::new(fault).kind(StatementKind::Insert).containing("throwIf").nth(nth))
+            self.hold(Rule::new(fault).kind(StatementKind::Insert).containing("'too late'").nth(nth))
         };
         let before = chunk(Fault::HoldRequest, 2)?;
         self.at(Moment::BeforeTheStart, self.start()).await?;

@@ -21,7 +21,7 @@ pub async fn lack_of_memory(s: &mut Stage) -> Result<()> {
     trial.create(Table { engine: REPLACING, ..OLD }, Table { engine: REPLACING, ..NEW }).await?;
     load(&trial, &rows(1_000)).await?;
     let rule = Rule::new(Fault::Exception(MEMORY_LIMIT_EXCEEDED)).kind(StatementKind::Insert);
-    let _failing = s.env.rule(rule.containing(&trial.candidate).containing("throwIf").times(8))?;
+    let _failing = s.env.rule(rule.containing(&trial.candidate).containing("'too late'").times(8))?;
     trial.start(json!({})).await?;
     succeeds_with(&trial, &rows(1_000)).await?;
     trial.sql("SYSTEM FLUSH LOGS").await?;

@@ -17,7 +17,7 @@ pub async fn is_shown(s: &mut Stage) -> Result<()> {
     let rebalance = json!({"where": "id > 0", "rebalance": {"distributed": "spread"}});
     is_refused(s.rebuild(rebalance).await, "a rebalance moves every row")?;
 
-    let chunk = s.env.rule(on(s, Fault::HoldAnswer, StatementKind::Insert, "throwIf"))?;
+    let chunk = s.env.rule(on(s, Fault::HoldAnswer, StatementKind::Insert, "'too late'"))?;
     s.rebuild(
         json!({"where": "id % 4 != 0", "accept": ["LostHistory"], "maxThreads": 2, "cutover": "Manual"}),
     )
