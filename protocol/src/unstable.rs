@@ -17,7 +17,7 @@ pub use crate::driver::verdict::excuse::pass_excuse;
 pub use crate::driver::verdict::follow::{follow_cluster, follow_record, follow_target};
 pub use crate::placement::new_server::{Remedy, candidate_copies, lacking};
 pub use crate::sql::data_type;
-pub use crate::sql::engine::{Engine, LOOSE_DIMENSIONS};
+pub use crate::sql::engine::Engine;
 pub use crate::sql::lexer::{
     bracketed, from_first_bracket, has_name, outer_parts, split_arguments, unquoted,
 };

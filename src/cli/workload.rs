@@ -44,10 +44,10 @@ pub(super) fn rights(operator: &str) -> Statement {
     Statement {
         sql: format!(
             "GRANT {} ON *.* TO {}",
-            WORKLOAD_RIGHTS.map(|(right, ..)| right).join(", "),
+            WORKLOAD_RIGHTS.map(|(right, _)| right).join(", "),
             identifier(operator)
         ),
-        rights: WORKLOAD_RIGHTS.map(|(right, _, why)| Reason { right, rule: Rule::Y17.id(), why }).into(),
+        rights: WORKLOAD_RIGHTS.map(|(right, why)| Reason { right, rule: Rule::Y17.id(), why }).into(),
         note: None,
     }
 }

@@ -22,6 +22,7 @@ pub(crate) async fn scheduler(
         found.workloads = stack.rows()?;
         found.has_query_resource = !stack.rows::<(String,)>()?.is_empty();
         found.refuses_unknown_workloads = !stack.rows::<(String,)>()?.is_empty();
+        found.groups_of_rights = stack.rows()?.into_iter().collect();
     }
     Ok(found)
 }

@@ -6,7 +6,7 @@ use super::session::{only_on, text};
 use super::target::{Replica, columns, groups, replicas};
 use super::{Error, Query, Result, Route, Session, Target, Upload};
 use publication_protocol::quoting::{identifier, literal};
-use publication_protocol::unstable::LOOSE_DIMENSIONS;
+use publication_protocol::unstable::Engine;
 use publication_protocol::unstable::Shape;
 use publication_protocol::unstable::server_error::{CANNOT_GET_CREATE_TABLE_QUERY, UNKNOWN_TABLE};
 use serde::Deserialize;
@@ -346,12 +346,19 @@ impl<'a> Candidate<'a> {
                 }
             };
             let Err(error) = created else { return Ok(()) };
-            if matches!(&error, Error::Refused(why) if why.contains(LOOSE_DIMENSIONS))
-                && self.target.definition.engine_full.contains("AggregatingMergeTree")
-                && let Some(allowed) = with_table_setting(&sql, LOOSE_DIMENSIONS)
+            let is_named = |setting: &&str| matches!(&error, Error::Refused(why) if why.contains(setting));
+            let own = &self.target.definition;
+            let needed = Engine::parse(&own.engine_full).settings_for_a_copy(&own.create_table_query);
+            if let Some(allowed) =
+                needed.into_iter().find(is_named).and_then(|it| with_table_setting(&sql, it))
             {
                 sql = allowed;
                 continue;
+            }
+            if is_named(&FROM_OWN_TARGET.0) {
+                return Err(error.within(
+                    "this server cannot create a table only on the holders of the target. Create the candidate yourself, and pass --candidate",
+                ));
             }
             match setting_to_allow(&error).filter(|name| sent.iter().all(|(sent, _)| sent != name)) {
                 // Such a TTL can delete every row, so only the author can allow one that the target does not have.

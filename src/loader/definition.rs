@@ -29,7 +29,7 @@ pub(super) struct Definition {
     pub engine_full: String,
     pub uuid: String,
     engine: String,
-    create_table_query: String,
+    pub create_table_query: String,
     /// Sorting, primary, partition and sampling key.
     pub keys: [String; 4],
     comment: String,
@@ -133,7 +133,13 @@ pub(super) fn setting_to_allow(error: &Error) -> Option<&str> {
         return Some(SUSPICIOUS_TTL);
     }
     let mut words = message.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
-    let starts = ["allow_suspicious_", "allow_experimental_", "enable_", "database_replicated_allow_"];
+    let starts = [
+        "allow_suspicious_",
+        "allow_reserved_",
+        "allow_experimental_",
+        "enable_",
+        "database_replicated_allow_",
+    ];
     words.find(|word| starts.iter().any(|start| word.starts_with(start)))
 }
 

@@ -12,7 +12,7 @@ steps:
       CREATE TABLE target__pub_new (id UInt64, site UInt64, plan UInt32) ENGINE = MergeTree ORDER BY (plan, id);
       INSERT INTO target SELECT number, number % 97 FROM numbers(1000);
   - rebuild: {candidate: target__pub_new, columns: {plan: "dictGet('{db}.plans', 'plan', site)"}, accept: [ChangedColumns], cutover: Manual}
-  - expect: {status: CaughtUp}
+  - expect: {status: CaughtUp, warnings: ["also a new key, starts the copy again"]}
   - sql: |
       TRUNCATE TABLE sites;
       INSERT INTO sites SELECT 96 - number, 196 - number FROM numbers(97);

@@ -13,9 +13,9 @@ const HOSTS: [&str; 2] = ["127.0.0.1", "localhost"];
 
 pub fn is_lts() -> bool {
     match std::env::var("E2E_ENGINE").unwrap_or_default().as_str() {
-        "" | "26.11" => false,
+        "" | "26.11" | "26.12" => false,
         "26.3" => true,
-        other => panic!("E2E_ENGINE is {other}; use 26.11 or 26.3"),
+        other => panic!("E2E_ENGINE is {other}; use 26.12 or 26.3"),
     }
 }
 
@@ -66,7 +66,7 @@ pub async fn start_external(zookeeper: &str, dir: &Path, shards: usize) -> (Vec<
     let (line, venv, setup) = if is_lts() {
         ("26.3", "venv-26.3", "tools/setup lts")
     } else {
-        ("26.11", "venv-26", "tools/setup servers")
+        ("26.12", "venv-26", "tools/setup servers")
     };
     let python = paths::existing(paths::root().join(format!(".tools/{venv}/bin/python")), setup).unwrap();
     let http = Vec::from_iter((0..shards).map(|_| ports::free().unwrap()));

@@ -1,7 +1,8 @@
 //! What the in-process 26.x engine hides from a user, and what the operator does about it.
 
 use super::in_process::is_lts;
-use super::newest_bed::{Bed, SHOP};
+use super::newest_bed::{Bed, SHOP, WITHIN};
+use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, Publication};
 use publication_e2e::proxy::Overlay;
 use serde_json::{Value, json};
@@ -94,10 +95,56 @@ async fn init_creates_no_table_before_its_confirmation() {
     bed.env.proxies[0].overlay(Some(keeper));
     let url = bed.env.proxies[0].url();
     let place = ["--clickhouse-cluster", "main", "--database", SHOP, "--name", "second", "-n", PLATFORM];
-    let (code, said) =
-        bed.run(&[&["init", "--apply", "--url", &url, "--no-retrying-proxy"][..], &place].concat()).await;
+    let init = ["init", "--apply", "--url", &url, "--no-retrying-proxy", "--rebuilds", "--hold-writers"];
+    let (code, said) = bed.run(&[&init[..], &place].concat()).await;
     assert_ne!(code, Some(0), "{said}");
+    // From 26.11 the server lists a root workload without a name.
+    assert!(said.contains("IN `all_queries` SETTINGS"), "{said}");
     assert!(bed.env.records().iter().any(|it| it.statement.text.contains("publication_probe")), "{said}");
     assert!(!said.contains("keeper_map_path_prefix"), "{said}");
     assert_eq!(bed.sql("EXISTS TABLE information_schema.publication_probe").await, "0");
+}
+
+/// From 26.11, `CREATE` and `DROP` do not include the rights for workloads, and the scheduler's nodes have other names.
+// proves: Y-17
+#[tokio::test(flavor = "multi_thread")]
+async fn writers_are_held_once_the_rights_for_workloads_are_granted() {
+    let bed = Bed::start("held", &[]).await;
+    let hold = json!([{"op": "add", "path": "/spec/access/0/holdWriters", "value": {"workload": "writers"}}]);
+    let patch = [
+        "patch",
+        "publicationcluster",
+        CLUSTER_OBJECT,
+        "-n",
+        PLATFORM,
+        "--type=json",
+        "-p",
+        &hold.to_string(),
+    ];
+    bed.env.control_plane.kubectl(patch).await.unwrap();
+    let printed = bed.command(&["grants", "--cluster", CLUSTER_OBJECT, "-n", PLATFORM]).await;
+    bed.run_all(&Vec::from_iter(printed.lines().filter(|line| line.starts_with("CREATE")))).await;
+    bed.run_all(&[
+        "GRANT CREATE, DROP, SYSTEM ON *.* TO publisher",
+        "CREATE TABLE shop.events ENGINE = MergeTree ORDER BY id AS SELECT number AS id FROM numbers(10)",
+        "CREATE TABLE shop.events__pub_new (id UInt64) ENGINE = MergeTree ORDER BY tuple()",
+    ])
+    .await;
+    let includes =
+        "SELECT parent_group = 'CREATE' FROM system.privileges WHERE privilege = 'CREATE WORKLOAD'";
+    if bed.sql(includes).await == "0" {
+        let status = bed.apply_rebuild("events", &json!({})).await;
+        assert!(
+            status["conditions"].to_string().contains("lacks CREATE WORKLOAD, DROP WORKLOAD"),
+            "{status}"
+        );
+        bed.env.control_plane.delete(Kind::Rebuild, SHOP, "events").await.unwrap();
+        bed.env.control_plane.wait_gone(Kind::Rebuild, SHOP, "events", WITHIN).await.unwrap();
+    }
+    bed.grant(&[]).await;
+    let status = bed.apply_rebuild("events", &json!({})).await;
+    assert_eq!(status["outcome"], "Succeeded", "{status}");
+    let closings = bed.env.records().into_iter().filter(|it| it.statement.text.contains("per_second = 0."));
+    assert_eq!(closings.count(), 1);
+    assert_eq!(bed.sql("SELECT sum(id) FROM shop.events SETTINGS workload = 'writers'").await, "45");
 }

@@ -3,6 +3,7 @@
 use super::in_process::is_lts;
 use super::newest_bed::{Bed, SHOP, WITHIN};
 use publication_e2e::kubernetes::Kind;
+use publication_e2e::manifests::Publication;
 use serde_json::{Value, json};
 
 /// Without it, a table that is not replicated ignores the deduplication settings.
@@ -311,4 +312,51 @@ async fn a_missing_key_is_refused_and_an_empty_one_is_none() {
     bed.rebuilds("users", &["--partition-by", "tuple()"]).await;
     assert!(!bed.sql("SHOW CREATE TABLE shop.users").await.contains("(tuple())"));
     assert_same(&bed, "SELECT * FROM shop.users", "SELECT number, 1 FROM numbers(10)").await;
+}
+
+/// An older server has created these tables without the settings that 26.11 asks for.
+// proves: Y-16, T-5
+#[tokio::test(flavor = "multi_thread")]
+async fn tables_that_the_server_would_no_longer_create_are_copied() {
+    const VECTORS: &str = "allow_vector_similarity_index_in_specialized_merge_tree";
+    if is_lts() {
+        return;
+    }
+    let bed = Bed::start("older", &["--partitions", "--rebuild-creates"]).await;
+    let create = async |table: &str| {
+        let statement = format!(
+            "CREATE TABLE shop.{table} (id UInt64, _table String, embedding Array(Float32), \
+             INDEX near embedding TYPE vector_similarity('hnsw', 'L2Distance', 2)) \
+             ENGINE = ReplacingMergeTree PARTITION BY id % 2 ORDER BY id SETTINGS {VECTORS} = 1"
+        );
+        bed.env.cluster.members[0]
+            .sql_with(&statement, &[("allow_reserved_column_names", "1")])
+            .await
+            .unwrap();
+        bed.sql(&format!("ALTER TABLE shop.{table} RESET SETTING {VECTORS}")).await;
+    };
+    let rows = |label: &str| {
+        format!(
+            "SELECT number * 2 AS id, '{label}' AS _table, [1, number]::Array(Float32) AS embedding FROM numbers(10)"
+        )
+    };
+    for table in ["rebuilt", "loaded", "replaced", "replaced__part_1"] {
+        create(table).await;
+        bed.sql(&format!("INSERT INTO shop.{table} {}", rows(table))).await;
+    }
+
+    bed.rebuilds("rebuilt", &["--partition-by", "id % 3"]).await;
+    assert_same(&bed, "SELECT * FROM shop.rebuilt", &rows("rebuilt")).await;
+
+    let publish = ["publish", "-n", SHOP, "--cluster", "platform/analytics", "--database", SHOP];
+    bed.command(
+        &[&publish[..], &["--target", "loaded", "--timeout", "2m", "--query", &rows("new")]].concat(),
+    )
+    .await;
+    assert_same(&bed, "SELECT * FROM shop.loaded", &rows("new")).await;
+
+    let terms = json!({"partitions": ["0"], "retain": {"seconds": 3600}});
+    let publication = Publication::new(SHOP, "replaced", SHOP, "replaced", 10).candidate("replaced__part_1");
+    bed.apply_until(publication.with(terms), "Succeeded").await;
+    assert_same(&bed, "SELECT * FROM shop.replaced", &rows("replaced__part_1")).await;
 }

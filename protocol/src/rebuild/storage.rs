@@ -25,6 +25,8 @@ pub struct Storage {
     pub policies: Both<String>,
     /// Of the candidate's storage policy, in their order.
     pub volumes: Vec<Volume>,
+    /// A `Replicated` database would run a MOVE PARTITION on every server, and stall on one that cannot.
+    pub shares_moves: bool,
     pub target_bytes: u64,
     /// `max_table_size_to_drop`, or 0.
     pub drop_bytes_max: u64,
@@ -174,9 +176,10 @@ impl Storage {
         all
     }
 
-    /// Whether cold rows should stay cold, because the definition changes neither the policy nor the TTLs that move rows.
+    /// Whether cold rows should stay cold, because the definition changes neither the policy nor the TTLs that move rows, and the
+    /// server can move them alone.
     pub(crate) fn keeps_tiers(&self, mapping: &Mapping) -> bool {
-        self.policies.old == self.policies.new && mapping.old.moves == mapping.new.moves
+        self.policies.old == self.policies.new && mapping.old.moves == mapping.new.moves && !self.shares_moves
     }
 
     /// The target's partitions that have three quarters of their rows on this volume, on these servers together. Late rows are hot.
@@ -217,7 +220,9 @@ impl Storage {
     /// Says what will be different about the cold rows.
     pub(crate) fn tier_warning(&self, mapping: &Mapping, mixes_tiers: bool) -> Option<String> {
         let first = self.volumes.first().filter(|it| it.used.old < self.target_bytes)?;
-        let rows = if !self.keeps_tiers(mapping) {
+        let rows = if self.shares_moves {
+            "a MOVE PARTITION could stall this Replicated database, so all rows"
+        } else if !self.keeps_tiers(mapping) {
             "the definition changes the storage policy or the moves, so all rows"
         } else if mixes_tiers {
             "cold rows that share a new partition with hot ones"

@@ -13,12 +13,18 @@ pub struct Allowance {
     pub cores: u64,
     /// The lowest maximum that the profile has for a setting of threads.
     pub threads: Option<u64>,
+    /// The profile has a `CONST` constraint on a setting of threads.
+    pub has_fixed_threads: bool,
     pub memory_bytes: Option<u64>,
 }
 
 /// Gives the threads for a table of this size, and what the user should know about them. A server would refuse a statement that
-/// asks for more than the profile allows.
+/// asks for more than the profile allows. With 0, the profile decides.
 pub(crate) fn choose(wanted: Option<u64>, servers: &[Allowance], table_bytes: u64) -> (u64, Option<String>) {
+    if servers.iter().any(|it| it.has_fixed_threads) {
+        let why = "maxThreads has no effect, because the profile of the rebuildUser fixes the threads";
+        return (0, wanted.map(|_| why.to_owned()));
+    }
     let allowed = servers.iter().filter_map(|it| it.threads).min().unwrap_or(u64::MAX);
     let memory_bytes = servers.iter().filter_map(|it| it.memory_bytes).min().unwrap_or(u64::MAX);
     let most = allowed.min(DEFAULT.max(memory_bytes / THREAD_BYTES));
@@ -45,11 +51,12 @@ mod tests {
     // proves: Y-2
     #[test]
     fn the_tightest_server_decides_and_a_large_one_gets_advice() {
-        let large = Allowance { cores: 64, threads: None, memory_bytes: Some(2 << 30) };
+        let large = Allowance { cores: 64, memory_bytes: Some(2 << 30), ..Allowance::default() };
         for (wanted, other, threads, said) in [
             (Some(16), large, 16, ""),
             (Some(64), large, 32, "memory limit"),
             (Some(16), Allowance { threads: Some(6), ..large }, 6, "profile"),
+            (Some(16), Allowance { has_fixed_threads: true, ..large }, 0, "fixes the threads"),
             (None, Allowance { memory_bytes: Some(1), ..large }, 4, ""),
             (None, Allowance { cores: 8, ..large }, 4, ""),
             (None, large, 4, "--max-threads 32"),

@@ -12,7 +12,7 @@ use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
 use serde::Deserialize;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 /// The first server line whose query slots are tested.
@@ -22,19 +22,11 @@ const PER_SECOND: &str = "max_queries_per_second";
 const BURST: &str = "max_burst_queries";
 /// This admits one query in eleven days. A rate of 0 would mean no limit.
 const CLOSED: &str = "0.000001";
-/// Each right of the operator's user, with the groups that include it and its purpose.
-pub const WORKLOAD_RIGHTS: [(&str, &[&str], &str); 3] = [
-    (
-        "CREATE WORKLOAD",
-        &["CREATE"],
-        "a rebuild closes the writers' workload for its switch, and opens it again",
-    ),
-    ("DROP WORKLOAD", &["DROP"], "CREATE OR REPLACE needs it too"),
-    (
-        "SYSTEM FLUSH ASYNC INSERT QUEUE",
-        &["SYSTEM FLUSH", "SYSTEM"],
-        "queued inserts are stored before the pause",
-    ),
+/// Each right of the operator's user, with its purpose.
+pub const WORKLOAD_RIGHTS: [(&str, &str); 3] = [
+    ("CREATE WORKLOAD", "a rebuild closes the writers' workload for its switch, and opens it again"),
+    ("DROP WORKLOAD", "CREATE OR REPLACE needs it too"),
+    ("SYSTEM FLUSH ASYNC INSERT QUEUE", "queued inserts are stored before the pause"),
 ];
 pub(crate) const SET_UP: &str = "The platform team runs the statements that `grants` prints on every replica, or `init --apply --rebuilds --hold-writers`.";
 
@@ -150,6 +142,8 @@ pub struct Scheduler {
     pub own_workloads: BTreeSet<String>,
     /// The grants of the operator's user.
     pub grants: Vec<Grant>,
+    /// The group that includes each right, such as `CREATE` for `CREATE WORKLOAD`. That differs between versions.
+    pub groups_of_rights: BTreeMap<String, String>,
 }
 
 impl Scheduler {
@@ -188,13 +182,16 @@ impl Scheduler {
         Some(unusable(name, &self.server, why).remedied(remedy))
     }
 
+    fn is_granted(&self, right: &str) -> bool {
+        let group_of = |right: &str| self.groups_of_rights.get(right).map(String::as_str);
+        let groups = Vec::from_iter(std::iter::successors(group_of(right), |group| group_of(group)));
+        holds(&self.grants, right, &groups, &TableName { database: String::new(), table: String::new() })
+    }
+
     /// Why the operator could not hold writers in this workload.
     pub fn objection(&self, name: &str) -> Option<Finding> {
-        let anything = TableName { database: String::new(), table: String::new() };
-        let lacking = WORKLOAD_RIGHTS
-            .iter()
-            .filter(|(right, groups, _)| !holds(&self.grants, right, groups, &anything));
-        let lacking = Vec::from_iter(lacking.map(|(right, ..)| *right)).join(", ");
+        let rights = WORKLOAD_RIGHTS.iter().map(|(right, _)| *right);
+        let lacking = Vec::from_iter(rights.filter(|right| !self.is_granted(right))).join(", ");
         let missing = if self.workload(name).is_none() {
             Some("does not exist".to_owned())
         } else if !self.has_query_resource {

@@ -6,7 +6,9 @@ use super::marks::Mark;
 use super::quoting::literal;
 
 /// From 26.7 an AggregatingMergeTree with a plain column outside its key needs this table setting, which an older table lacks.
-pub const LOOSE_DIMENSIONS: &str = "allow_dimensions_outside_sorting_key";
+pub(crate) const LOOSE_DIMENSIONS: &str = "allow_dimensions_outside_sorting_key";
+/// From 26.11 an engine that merges rows needs this table setting for a vector index, which an older table lacks.
+pub(crate) const MERGED_VECTORS: &str = "allow_vector_similarity_index_in_specialized_merge_tree";
 
 /// With `{uuid}`, the table can be renamed and each copy has a path of its own.
 const REPLICATION: [&str; 2] = ["'/clickhouse/tables/{uuid}/{shard}'", "'{replica}'"];
@@ -114,13 +116,19 @@ impl Engine {
         matches!(self.name.as_str(), "MergeTree" | "ReplicatedMergeTree") && !has_ttl
     }
 
-    /// The engine of a copy on servers that know [`LOOSE_DIMENSIONS`]. None if it needs no change, or has a hidden secret.
-    pub fn with_loose_dimensions(&self) -> Option<String> {
-        let is_needed =
-            self.name.ends_with("AggregatingMergeTree") && !self.clauses.contains(LOOSE_DIMENSIONS);
+    /// The table settings without which a newer server may refuse to copy a table with this engine and this definition.
+    pub fn settings_for_a_copy(&self, definition: &str) -> Vec<&'static str> {
+        let merges_rows = !matches!(self.name.as_str(), "MergeTree" | "ReplicatedMergeTree");
+        let has_vector_index = definition.contains(" TYPE vector_similarity(");
+        let dimensions = self.name.ends_with("AggregatingMergeTree").then_some(LOOSE_DIMENSIONS);
+        dimensions.into_iter().chain((merges_rows && has_vector_index).then_some(MERGED_VECTORS)).collect()
+    }
+
+    /// The engine of a copy that has this table setting on. None if it needs no change, or has a hidden secret.
+    pub fn with_setting(&self, name: &str) -> Option<String> {
         // The settings are the last clause, and always have `index_granularity`.
-        (is_needed && !self.clauses.contains("'[HIDDEN]'"))
-            .then(|| format!("{}, {LOOSE_DIMENSIONS} = 1", self.with_fresh_path()))
+        (!self.clauses.contains(name) && !self.clauses.contains("'[HIDDEN]'"))
+            .then(|| format!("{}, {name} = 1", self.with_fresh_path()))
     }
 
     /// Whether another table with this engine would get the same Keeper path.
@@ -161,13 +169,18 @@ mod tests {
     }
 
     #[test]
-    fn only_an_older_aggregating_table_gets_loose_dimensions() {
-        let loose = |text: &str| Engine::parse(text).with_loose_dimensions();
+    fn only_what_a_newer_server_refuses_gets_a_setting() {
+        let (plain, indexed) =
+            ("(e Array(Float32))", "(e Array(Float32), INDEX i e TYPE vector_similarity('hnsw'))");
+        let needed = |engine: &str, definition| Engine::parse(engine).settings_for_a_copy(definition);
+        assert_eq!(needed("AggregatingMergeTree", plain), [LOOSE_DIMENSIONS]);
+        assert_eq!(needed("ReplacingMergeTree(v)", indexed), [MERGED_VECTORS]);
+        assert!(needed("SummingMergeTree", plain).is_empty() && needed("MergeTree", indexed).is_empty());
+
         let older = "AggregatingMergeTree ORDER BY a SETTINGS index_granularity = 8";
         let newer = format!("{older}, allow_dimensions_outside_sorting_key = 1");
-        assert_eq!(loose(older).as_ref(), Some(&newer));
-        assert_eq!(loose(&newer), None);
-        assert_eq!(loose(&older.replace("Aggregating", "Summing")), None);
+        assert_eq!(Engine::parse(older).with_setting(LOOSE_DIMENSIONS).as_ref(), Some(&newer));
+        assert_eq!(Engine::parse(&newer).with_setting(LOOSE_DIMENSIONS), None);
     }
 
     #[test]

@@ -11,7 +11,8 @@ use publication_protocol::admission::partitions::{
 use publication_protocol::identity::ServerUuid;
 use publication_protocol::ports::ReadFailure;
 use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::{Engine, LOOSE_DIMENSIONS};
+use publication_protocol::unstable::Engine;
+use std::collections::BTreeSet;
 
 /// Name, engine, `engine_full`, storage policy, three keys, and the definition with the sampling key.
 type FoundTable = (String, String, String, String, String, String, String, (String, String));
@@ -51,6 +52,10 @@ impl PartsRow {
         wanted.map(|(_, name, ..)| name.clone()).collect()
     }
 
+    fn definition(&self, table: &str) -> &str {
+        self.found_tables.iter().find(|(name, ..)| name == table).map_or("", |(.., (create, _))| create)
+    }
+
     fn table(&self, wanted: &str) -> Option<PartedTable> {
         let (_, engine, full, policy, partition_key, sorting_key, primary_key, (create, sampling_key)) =
             self.found_tables.iter().find(|(name, ..)| name == wanted)?.clone();
@@ -75,26 +80,30 @@ impl PartsRow {
 
 pub(super) async fn read(connection: &Connection, ask: &PartitionAsk) -> PartitionAnswer {
     let mut answer = PartitionAnswer::default();
-    (answer.members, answer.failures) =
-        connection.at_each(|endpoint| member(connection, endpoint, ask)).await;
-    let loose = |its: &MemberPartitions| Engine::parse(&its.target.engine_full).with_loose_dimensions();
-    if answer.members.iter().any(|(_, its)| loose(its).is_some())
-        && all_know(connection, LOOSE_DIMENSIONS).await
-    {
-        for (_, its) in &mut answer.members {
-            if let Some(engine) = loose(its) {
-                its.twin_engine = engine;
+    let (members, failures) = connection.at_each(|endpoint| member(connection, endpoint, ask)).await;
+    let settings = BTreeSet::from_iter(members.iter().flat_map(|(.., settings)| settings.clone()));
+    answer.members = members.into_iter().map(|(server, its, _)| (server, its)).collect();
+    answer.failures = failures;
+    for setting in settings {
+        if all_know(connection, setting).await {
+            for (_, its) in &mut answer.members {
+                let engine =
+                    if its.twin_engine.is_empty() { &its.target.engine_full } else { &its.twin_engine };
+                if let Some(allowed) = Engine::parse(engine).with_setting(setting) {
+                    its.twin_engine = allowed;
+                }
             }
         }
     }
     answer
 }
 
+/// It also gives the table settings that a twin needs on a server that knows them.
 async fn member(
     connection: &Connection,
     endpoint: &Endpoint,
     ask: &PartitionAsk,
-) -> Result<(ServerUuid, MemberPartitions), ReadFailure> {
+) -> Result<(ServerUuid, MemberPartitions, Vec<&'static str>), ReadFailure> {
     let (server, rows) = connection.read::<PartsRow>(endpoint, &sql::parts(ask)).await?;
     let [row] = <[_; 1]>::try_from(rows).map_err(|_| ReadFailure::Malformed)?;
     let mut its = MemberPartitions::default();
@@ -104,6 +113,7 @@ async fn member(
     let engine = Engine::parse(&its.target.engine_full);
     its.twin_engine =
         Some(engine.with_fresh_path()).filter(|it| Engine::parse(it) != engine).unwrap_or_default();
+    let settings = engine.settings_for_a_copy(row.definition(&ask.target));
     its.fixed_granules = row.fixed_granules > 0;
     let zoned = row.zoned_columns(ask);
     if ask.zones && !zoned.is_empty() {
@@ -119,7 +129,7 @@ async fn member(
     if let Some(path) = ask.logs.get(&server) {
         its.log = log(connection, endpoint, path, ask).await;
     }
-    Ok((server, its))
+    Ok((server, its, settings))
 }
 
 /// A log that cannot be read proves nothing, and the parts may still decide.

@@ -46,12 +46,14 @@ fn structures(stack: &mut Stack) -> Result<BTreeMap<TableName, Structure>, ReadF
 }
 
 /// Each row has the name of a setting, its maximum in the profile, and its value there, or for threads its default. 0 stands for no limit.
+/// A setting of threads that the user cannot change has the name `fixed`.
 pub(super) fn allowance(settings: &[Tally], memory_bytes: u64) -> Allowance {
     let (memory, threads): (Vec<&Tally>, Vec<&Tally>) =
         settings.iter().partition(|it| it.partition == "max_memory_usage");
     let mut allowance = Allowance::default();
     allowance.cores = threads.iter().map(|it| it.hash).max().unwrap_or(0);
     allowance.threads = threads.iter().map(|it| it.rows).filter(|it| *it > 0).min();
+    allowance.has_fixed_threads = threads.iter().any(|it| it.partition == "fixed");
     allowance.memory_bytes = memory.iter().map(|it| it.hash).chain([memory_bytes]).filter(|it| *it > 0).min();
     allowance
 }

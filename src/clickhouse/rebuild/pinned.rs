@@ -67,7 +67,7 @@ fn halved(value: u64, effort: Effort) -> u64 {
     (value >> effort.halvings).max(1)
 }
 
-/// Of every statement that reads rows. With 0 threads the profile decides, because its limit is not known yet.
+/// Of every statement that reads rows. With 0 threads the profile decides, because it fixes them or is not known yet.
 pub(super) fn reading(threads: u64, effort: Effort) -> Settings {
     let mut all = numbers(&[
         // The lists of partitions exceed the default.
@@ -98,11 +98,12 @@ pub(super) fn reading(threads: u64, effort: Effort) -> Settings {
 
 pub(super) fn copying(method: &Method, chunk: &Chunk, effort: Effort, server: &ServerUuid) -> Settings {
     let mut all = reading(method.threads, effort);
+    if method.is_ordered() && !chunk.skips_sort {
+        all.extend(numbers(&[("max_insert_threads", 1)]));
+    } else if method.threads > 0 {
+        all.extend(numbers(&[("max_insert_threads", halved(method.threads, effort))]));
+    }
     all.extend(numbers(&[
-        (
-            "max_insert_threads",
-            if method.is_ordered() && !chunk.skips_sort { 1 } else { halved(method.threads, effort) },
-        ),
         ("min_insert_block_size_rows", halved(INSERT_BLOCK_ROWS, effort)),
         ("min_insert_block_size_bytes", halved(INSERT_BLOCK_BYTES, effort)),
         ("max_bytes_before_external_group_by", halved(GROUP_BYTES, effort)),

@@ -64,10 +64,12 @@ pub(super) async fn read(
     if let Some(last) = volumes.last_mut() {
         last.kept_free = 0;
     }
+    let mut shares_moves = false;
     if volumes.len() > 1 || volumes.iter().any(|it| it.avoids_merges) {
-        for found in
-            Stack::read(connection, endpoint, &[sql::partitions(names)]).await?.rows::<PartitionRow>()?
-        {
+        let mut tiers =
+            Stack::read(connection, endpoint, &[sql::shared_moves(names), sql::partitions(names)]).await?;
+        shares_moves = !tiers.rows::<(String,)>()?.is_empty();
+        for found in tiers.rows::<PartitionRow>()? {
             let Some(at) = rows.iter().position(|it| it.disks.contains(&found.disk)) else { continue };
             let Both { old, new } = &mut volumes[at].partitions;
             let stored = (if found.table == names.target { old } else { new }).entry(found.id).or_default();
@@ -82,6 +84,7 @@ pub(super) async fn read(
         version: stack.version.clone(),
         policies,
         volumes,
+        shares_moves,
         target_bytes: usage.iter().filter(|it| it.table == names.target).map(|it| it.bytes).sum(),
         drop_bytes_max,
         part_limits: stack.rows()?.into_iter().collect(),

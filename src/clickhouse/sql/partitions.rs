@@ -8,7 +8,7 @@ use publication_protocol::sqltext::TableName;
 /// Of `system.columns`: the column can be read, and its type names no time zone.
 const ZONELESS: &str = r"default_kind != 'EPHEMERAL' AND match(type, '^((Nullable|LowCardinality)\\()*DateTime(64\\(\\d+\\))?\\)*$')";
 /// The settings that let CREATE … AS accept whatever an existing table has.
-const PERMISSIONS: &str = "^(allow_(suspicious_.*|deprecated_(syntax|snowflake).*|experimental_.*(type|types|index|codecs|statistics|functions))\
+const PERMISSIONS: &str = "^(allow_(suspicious_.*|reserved_column_names|deprecated_(syntax|snowflake).*|experimental_.*(type|types|index|codecs|statistics|functions))\
     |enable_.*_(type|codec|index)|database_replicated_allow_replicated_engine_arguments)$";
 
 /// Only the listed partitions of the target are summed, and no Keeper request is made. A patch part counts for the

@@ -18,6 +18,8 @@ use std::cmp::Reverse;
 
 /// The schema allows no more.
 const WARNINGS_MAX: usize = 16;
+/// A message has room for the mutations of so many shards.
+const SHARDS_NAMED: usize = 8;
 
 fn ending(view: &View) -> Option<&Ending> {
     view.record.as_ref().filter(|record| record.stage == Stage::Ended)?.ending.as_ref()
@@ -26,7 +28,13 @@ fn ending(view: &View) -> Option<&Ending> {
 /// What the rebuild waits for, or why it has failed.
 pub(super) fn finding(view: &View, report: &Report) -> Option<Finding> {
     match (ending(view), report) {
-        (Some(ending), _) => ending.finding(),
+        (Some(ending), _) => ending.finding().map(|mut why| {
+            if !view.late_mutations.is_empty() {
+                let places = view.late_mutations[..view.late_mutations.len().min(SHARDS_NAMED)].join(", ");
+                why.message += &format!("; the new table lacks what system.mutations lists for it {places}");
+            }
+            why
+        }),
         (None, Report::Again(_, why)) => why.clone(),
         (None, Report::Over) => Ending::Cancelled.finding(),
         (None, Report::Taken(other)) => {

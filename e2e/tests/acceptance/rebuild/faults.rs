@@ -1,6 +1,8 @@
 //! Y-7, Y-8: a rebuild whose statements are late, or whose operator or servers die.
 
 use super::bed::{LONG, OLD, ROWS};
+use super::kills::{Step, Tables, at_each_step};
+use super::trial::{has_outcome, set_profile, warns_of};
 use super::{DISPATCH, PAUSED, SEALED, on};
 use crate::commands::cli::{run, text};
 use crate::stage::{SOON, SPACE, Stage, expect};
@@ -133,6 +135,58 @@ pub async fn late_alter(s: &mut Stage, (kind, text): (StatementKind, &str), chan
     let status = s.rebuild_says("Failed", "or an ALTER").await?;
     expect("lateRows", &status["lateRows"], &json!(0))?;
     s.env.control_plane.delete(Kind::Rebuild, SPACE, &s.database).await
+}
+
+/// A Replacing table gets a DELETE by a column outside its keys, while a statement of the switch is on its way. Either the new
+/// table lacks those rows too, or the rebuild fails and names that DELETE, but not an earlier one.
+// proves: Y-8
+pub async fn late_deletes(s: &mut Stage) -> Result<()> {
+    let steps = [Step::RecordPause, Step::PauseTarget, Step::Seal, Step::Dispatch, Step::Exchange];
+    at_each_step(s, &steps, Tables { target: "events", feeder: None }, async |s, (kind, text)| {
+        s.allow_rebuilds(|_| {}).await?;
+        s.merge_tree("events", EVENTS, "Replacing", "ORDER BY id").await?;
+        s.merge_tree("events__pub_new", EVENTS, "Replacing", "PARTITION BY id % 2 ORDER BY id").await?;
+        s.on_first("INSERT INTO {db}.events SELECT number, number % 10, 1 FROM numbers(100)").await?;
+        s.on_first("DELETE FROM {db}.events WHERE user_id = 2").await?;
+        let held = s.env.rule(on(s, Fault::HoldRequest, kind, text))?;
+        s.rebuild(json!({"maxPauseSeconds": 60})).await?;
+        held.reached(1, LONG).await.map_err(|error| s.env.explain(&error))?;
+        let warns =
+            |status: &Value| status["warnings"].to_string().contains("you must repeat it on the new table");
+        s.rebuild_status(&s.database, "the warning", warns).await?;
+        s.on_first("DELETE FROM {db}.events WHERE user_id = 3").await?;
+        held.release();
+
+        let status = s.rebuild_status(&s.database, "the end", |it| it["completionTime"].is_string()).await?;
+        if status["outcome"] != "Succeeded" {
+            let old = status["retainedTable"].as_str().unwrap_or_default();
+            let late = format!(
+                "SELECT toUInt64(extract(mutation_id, '[0-9]+')) FROM system.mutations \
+                 WHERE database = '{{db}}' AND table = '{old}' AND command LIKE '%user_id = 3%'"
+            );
+            s.rebuild_says("Failed", &format!("from number {} on", s.on_first(&late).await?.trim())).await?;
+            s.on_first("DELETE FROM {db}.events WHERE user_id = 3").await?;
+        }
+        s.everywhere_gives("SELECT count(), countIf(user_id IN (2, 3)) FROM {db}.events FINAL", "80\t0")
+            .await?;
+        s.cancel_rebuild().await
+    })
+    .await
+}
+
+/// The server refuses any other value of these settings.
+// proves: Y-2
+pub async fn fixed_threads(s: &mut Stage) -> Result<()> {
+    s.allow_rebuilds(|_| {}).await?;
+    s.events().await?;
+    set_profile(s, "max_threads = 3 CONST, max_insert_threads = 2 CONST").await?;
+    s.rebuild(json!({"maxThreads": 8})).await?;
+    let status = s.rebuild_status(&s.database, "an outcome", |it| it["outcome"].is_string()).await;
+    set_profile(s, "NONE").await?;
+    let status = status?;
+    has_outcome(&status, &["Succeeded"])?;
+    warns_of(&status, &["fixes the threads"])?;
+    s.everywhere_gives("SELECT count() FROM {db}.events", &ROWS.to_string()).await
 }
 
 /// The old table has deleted rows, and gets a statement that must not fail the audit.

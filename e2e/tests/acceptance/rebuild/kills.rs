@@ -114,7 +114,7 @@ pub async fn at_each_step(
             // A killed server would have to load the tables of all earlier steps.
             s.next().await?;
         }
-        play(s, (kind, &text)).await.map_err(|error| Error::other(format!("killed at {step:?}"), error))?;
+        play(s, (kind, &text)).await.map_err(|error| Error::other(format!("at {step:?}"), error))?;
     }
     Ok(())
 }

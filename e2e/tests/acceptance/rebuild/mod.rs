@@ -89,6 +89,9 @@ const CASES: &[Case] = &[
     case("rebuild_audit_of_a_late_comment", ONE_SERVER, |s| {
         Box::pin(faults::late_alter(s, (StatementKind::Exchange, ""), "COMMENT COLUMN id 'pii'"))
     }),
+    case("rebuild_audit_of_a_delete_at_each_step", ONE_SERVER, |s| Box::pin(faults::late_deletes(s))),
+    case("rebuild_audit_of_a_delete_at_each_step_on_replicas", 2, |s| Box::pin(faults::late_deletes(s))),
+    case("rebuild_with_fixed_threads", ONE_SERVER, |s| Box::pin(faults::fixed_threads(s))),
     case("rebuild_after_a_part_was_detached", 2, |s| Box::pin(faults::part_detached_after_the_proof(s))),
     case("rebuild_audit_after_a_merge", ONE_SERVER, |s| {
         Box::pin(faults::harmless_during_the_switch(s, "OPTIMIZE TABLE {db}.events FINAL"))

@@ -8,13 +8,14 @@ use super::query_log::{Doubt, hidden_changes};
 use super::reader::Reader;
 use super::run::Run;
 use super::stop::{Step, Stop};
+use crate::observation::mutation::Mutation;
 use crate::observation::rebuild::{Both, Server, SnapshotRequest, Table, TableSnapshot};
 use crate::rebuild::chunk::{Chunk, left};
 use crate::rebuild::criteria::first_unexpired_hour;
 use crate::rebuild::expiry::with_expired_parts;
 use crate::rebuild::method::Method;
 use crate::rebuild::threads;
-use crate::record::rebuild::{Ending, Group, Rebuild};
+use crate::record::rebuild::{Ending, Group, Rebuild, Watermark};
 use crate::types::finding::Severity;
 use crate::types::identity::Names;
 use std::collections::BTreeMap;
@@ -46,6 +47,7 @@ pub(super) async fn audit(
     let has_detached_parts = tables.iter().any(|(_, table)| table.detached_partition.is_some());
     let mut late_rows = (was_altered || has_detached_parts).then_some(0);
     let mut late_blocks = BTreeMap::new();
+    let mut mutations = Vec::new();
     let mut asks_the_log = false;
     for (at, group) in record.groups.iter().enumerate() {
         let mut own = tables.clone();
@@ -55,9 +57,13 @@ pub(super) async fn audit(
         if verdict != Verdict::Changed {
             continue;
         }
+        let copied = group;
         let ends = group.sealed.as_ref().and_then(|seal| seal.target.as_ref());
         let group = &Group { copied: ends.unwrap_or(&group.copied).clone(), ..Group::default() };
         let rows = late_rows.get_or_insert(0);
+        if let Some(&(server, table)) = own.first().filter(|_| !record.variant.runs_views()) {
+            mutations.extend(late_mutations(run.port, copied, server, table).await?);
+        }
         let late = own.iter().map(|(server, table)| (left(group, &table.parts).rows, server, table));
         if let Some((more @ 1.., server, table)) = late.max_by_key(|(rows, ..)| *rows) {
             *rows += more;
@@ -80,16 +86,64 @@ pub(super) async fn audit(
     if run.record.is_filtered && !run.record.variant.runs_views() {
         run.record.rows_left_behind = rows_left_behind(run, &tables).await;
     }
+    let sizes = sizes(run, &old_table, &tables).await;
+    run.view.disk_bytes = sizes.or(run.view.disk_bytes);
+    run.view.late_mutations = mutations;
     run.record.late_blocks = late_blocks;
     run.record.ending = Some(Ending::Switched { old_table, late_rows });
     Ok(())
+}
+
+/// Says where the UPDATEs and DELETEs begin that the user has to repeat. It leaves out their commands, which may have row values.
+async fn late_mutations(
+    port: &impl RebuildPort,
+    copied: &Group,
+    server: &Server,
+    table: &Table,
+) -> Step<Option<String>> {
+    let is_late = |mutation: &&Mutation| {
+        let is_newer =
+            |(id, watermark): (&String, &Watermark)| Some(mutation.block(id)? > watermark.mutation);
+        let each = Vec::from_iter(copied.copied.iter().filter_map(is_newer));
+        mutation.changes_rows() && !each.is_empty() && !each.contains(&false)
+    };
+    let finished = port.finished_mutations(&server.uuid, &table.name).await?;
+    let running = table.parts.last_mutation.checked_sub(1).filter(|_| table.parts.mutating);
+    let first = finished.iter().filter(is_late).map(|it| it.id).min().or(running);
+    Ok(first.map(|number| format!("from number {number} on {}", server.label)))
+}
+
+/// What both tables take on disk now, with the rows that were copied in the pause. A failed read must not keep the rebuild from ending.
+async fn sizes(
+    run: &Run<'_, impl RebuildPort>,
+    old_table: &str,
+    tables: &[(&Server, &Table)],
+) -> Option<Both<u64>> {
+    let storage = run.port.storage(&swapped(&run.record.names, old_table)).await.ok()?;
+    let mut sizes = Both { old: 0, new: 0 };
+    for group in &run.record.groups {
+        let (server, _) = first_of(group, tables)?;
+        let own = storage.get(&server.uuid)?;
+        sizes.old += own.target_bytes;
+        sizes.new += own.candidate_bytes();
+    }
+    Some(sizes)
+}
+
+fn first_of<'a>(group: &Group, tables: &[(&'a Server, &'a Table)]) -> Option<(&'a Server, &'a Table)> {
+    tables.iter().copied().find(|(server, it)| server.group_of(it) == group.tables.old)
+}
+
+/// The names that the old and the new table have after the switch.
+fn swapped(names: &Names, old_table: &str) -> Names {
+    Names { target: old_table.to_owned(), candidate: names.target.clone(), ..names.clone() }
 }
 
 /// Y-18: it gives `None` if a query fails, because the figure must not keep the rebuild from ending.
 async fn rows_left_behind(run: &Run<'_, impl RebuildPort>, tables: &[(&Server, &Table)]) -> Option<u64> {
     let mut rows = 0;
     for group in &run.record.groups {
-        let &(server, table) = tables.iter().find(|(server, it)| server.group_of(it) == group.tables.old)?;
+        let (server, table) = first_of(group, tables)?;
         let method = &method_after_the_switch(run, server, table).await.ok()??;
         rows += Reader { port: run.port, method, server }.ask(Question::LeftBehind).await.ok()?.pop()?.rows;
     }
@@ -174,8 +228,7 @@ async fn method_after_the_switch(
     let Some(tables) = tables.filter(|it| it.map(Table::definition) == run.record.definitions) else {
         return Ok(None);
     };
-    let swapped = Names { target: old.name.table.clone(), candidate: names.target.clone(), ..names.clone() };
-    let described = match run.port.describe(&swapped, &[]).await {
+    let described = match run.port.describe(&swapped(names, &old.name.table), &[]).await {
         Err(why) if why.severity == Severity::Block => return Ok(None),
         described => described?,
     };

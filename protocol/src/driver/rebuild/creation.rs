@@ -16,7 +16,7 @@ use crate::rebuild::redesign::limits::{
 };
 use crate::rebuild::redesign::{Redesign, Refusal, invalid, shape_of};
 use crate::record::rebuild::{Creation, Rebuild, Variant};
-use crate::sql::engine::{Engine, LOOSE_DIMENSIONS};
+use crate::sql::engine::Engine;
 use crate::sql::parse::TableName;
 use crate::sql::quoting::literal;
 use crate::sql::shape::Shape;
@@ -74,10 +74,11 @@ pub(super) async fn prepare(
             Err(error) => return Err(reader.refused(error)),
         }
     }
-    if [&old, &new].iter().all(|it| it.get("ENGINE =") == "AggregatingMergeTree")
-        && port.has_table_setting(LOOSE_DIMENSIONS).await
-    {
-        new.add_setting(LOOSE_DIMENSIONS, "1");
+    let needed = |table: &Shape| Engine::parse(table.get("ENGINE =")).settings_for_a_copy(&table.sql());
+    for setting in needed(&new) {
+        if needed(&old).contains(&setting) && port.has_table_setting(setting).await {
+            new.add_setting(setting, "1");
+        }
     }
     let hex = FenceToken::draw(&port.random()).to_string();
     Ok(Creation {

@@ -44,6 +44,8 @@ pub struct View {
     /// How a candidate that the rebuild has created differs from the target.
     pub changes: Vec<String>,
     pub has_dropped_candidate: bool,
+    /// For each group, where the old table's mutations begin that a failed audit has found.
+    pub late_mutations: Vec<String>,
     /// When a pass last found that another process had written the record since the pass before, by the wall clock.
     pub overwritten_ms: Option<u64>,
     /// The inserts of each user that a pause has refused. It is `None` until the query logs have been read after a pause.

@@ -1,6 +1,6 @@
 //! Y-16: how two tables differ. Both must exist, because only CREATE gives types, codecs and functions their one spelling.
 
-use crate::sql::engine::LOOSE_DIMENSIONS;
+use crate::sql::engine::{LOOSE_DIMENSIONS, MERGED_VECTORS};
 use crate::sql::lexer::has_name;
 use crate::sql::quoting::identifier;
 use crate::sql::shape::{CLAUSES, Shape, column_clauses, column_name};
@@ -59,7 +59,7 @@ fn meaning(shape: &Shape, clause: &str) -> Vec<String> {
         // An empty primary key is not the same as none.
         items.push(String::new());
     } else if clause == "SETTINGS" {
-        items.retain(|it| !it.starts_with(LOOSE_DIMENSIONS));
+        items.retain(|it| !it.starts_with(LOOSE_DIMENSIONS) && !it.starts_with(MERGED_VECTORS));
         items.sort();
     }
     items

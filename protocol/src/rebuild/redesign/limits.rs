@@ -6,14 +6,15 @@ use super::{Field, ONE_CREATE, Redesign, Refusal};
 use crate::observation::rebuild::Table;
 use crate::rebuild::backfill::query::functions;
 use crate::rebuild::expression::{bare, reads_elsewhere};
-use crate::sql::engine::{Engine, LOOSE_DIMENSIONS};
+use crate::sql::engine::{Engine, LOOSE_DIMENSIONS, MERGED_VECTORS};
 use crate::sql::lexer::{Token, lex, tokenize};
 use crate::sql::shape::{Shape, column_clauses, column_name};
 use std::collections::BTreeSet;
 
 /// None of these reaches beyond the table, or removes a row.
-const SETTINGS: [&str; 21] = [
+const SETTINGS: [&str; 22] = [
     LOOSE_DIMENSIONS,
+    MERGED_VECTORS,
     "allow_experimental_reverse_key",
     "allow_nullable_key",
     "deduplicate_merge_projection_mode",

@@ -161,7 +161,7 @@ pub(in crate::clickhouse) fn describe(all: &[TableName], settings: &[&str]) -> [
 
 /// Y-2: the limits in the profile of the user that runs it, with the columns of a checksum.
 pub(in crate::clickhouse) fn allowance() -> Sql {
-    Sql("SELECT name AS __partition, toUInt64OrZero(ifNull(max, '')) AS __rows, \
+    Sql("SELECT if(readonly AND name != 'max_memory_usage', 'fixed', name) AS __partition, toUInt64OrZero(ifNull(max, '')) AS __rows, \
          toUInt64OrZero(extract(if(name = 'max_memory_usage', value, default), '[0-9]+')) AS __hash FROM system.settings \
          WHERE name IN ('max_threads', 'max_insert_threads', 'max_final_threads', 'max_memory_usage')"
         .to_owned())

@@ -52,6 +52,18 @@ pub(in crate::clickhouse) fn partitions(names: &Names) -> Inner {
     ))
 }
 
+/// A row if a MOVE PARTITION would go through the log of a `Replicated` database to other servers. That is so if the database has
+/// several shards, or if the table is not replicated.
+pub(in crate::clickhouse) fn shared_moves(names: &Names) -> Inner {
+    let database = literal(&names.database);
+    Inner(format!(
+        "SELECT cluster FROM system.clusters WHERE cluster = {database} \
+         AND cluster IN (SELECT name FROM system.databases WHERE engine = 'Replicated') \
+         AND (shard_num > 1 OR replica_num > 1 AND cluster NOT IN (SELECT database FROM system.replicas WHERE {}))",
+        both(names, "table")
+    ))
+}
+
 pub(in crate::clickhouse) fn move_partition(name: &TableName, partition: &str, volume: &str) -> Sql {
     Sql(format!(
         "ALTER TABLE {} MOVE PARTITION ID {} TO VOLUME {}",

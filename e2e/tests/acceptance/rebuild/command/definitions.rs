@@ -5,7 +5,7 @@ use crate::commands::cli::text;
 use crate::rebuild::bed::USER;
 use crate::stage::{Stage, expect};
 use publication_e2e::Result;
-use serde_json::json;
+use serde_json::{Value, json};
 
 const COLUMNS: &str = "id UInt64, created DateTime";
 const SUMS: &str = "SELECT count(), sum(id), min(created) = max(created) FROM {db}.events";
@@ -52,6 +52,13 @@ pub async fn separate_copies(s: &mut Stage) -> Result<()> {
     let names_the_steps =
         ["events__pub_new", "accept.unreplicatedTargets"].iter().all(|it| said.contains(it));
     expect(&said, &(output.status.code(), names_the_steps), &(Some(1), true))?;
+
+    // Without a login, the command leaves the definition to the operator.
+    s.grant_besides("--rebuild-creates").await?;
+    s.rebuild(json!({"candidate": null, "definition": {"engine": "ReplicatedMergeTree"}})).await?;
+    let says = |status: &Value| status["conditions"].to_string().contains("each have a separate copy");
+    s.rebuild_status(&s.database, "the separate copies", says).await?;
+    s.cancel_rebuild().await?;
 
     s.merge_tree("events__pub_new", COLUMNS, "", "ORDER BY id").await?;
     s.on_first("INSERT INTO {db}.events__pub_new SELECT * FROM {db}.events").await?;

@@ -56,6 +56,9 @@ pub async fn unsummed_column(s: &mut Stage) -> Result<()> {
         trial.sql(&format!("INSERT INTO {{table}} {ROWS}")).await?;
         let columns_left_out = vec!["note".to_owned()];
         reports(trial, build, Comparison { rows: 500, columns_left_out, ..Comparison::default() }).await?;
+        // The rows of so small a table are copied in the pause, and its size must include them.
+        let stored = "SELECT sum(bytes_on_disk) FROM system.parts WHERE database || '.' || table = '{table}' AND active";
+        trial.has_rows(stored, &format!("SELECT {}", trial.ending().await?["size"]["newBytes"])).await?;
         trial.has_rows("SELECT * FROM {table} FINAL", ROWS).await
     })
     .await

@@ -17,9 +17,12 @@ impl Rows {
         Self { stored: table.to_owned(), merged: format!("{table} FINAL") }
     }
 
+    /// The condition is computed for every row, as `countIf` does, so no index can skip one.
     fn matching(self, filter: Option<&str>) -> Self {
         let Some(filter) = filter else { return self };
-        self.through(|rows| format!("SELECT * FROM {rows} WHERE {filter}"))
+        self.through(|rows| {
+            format!("SELECT * FROM {rows} WHERE arrayExists(matches -> matches, [ifNull({filter}, 0)])")
+        })
     }
 
     fn through(self, query: impl Fn(&str) -> String) -> Self {

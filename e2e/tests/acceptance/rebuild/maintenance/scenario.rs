@@ -137,6 +137,13 @@ fn condition(seed: u64, tables: &Tables, random: &mut StdRng) -> Option<String> 
         conditions.push(format!("note != '2' AND account != {pick}"));
         conditions.push(format!("amount < 1000 AND account != {pick}"));
     }
+    if seed % 10 > 5 {
+        // The primary key and the skip index could judge these.
+        conditions = vec![format!("NOT match(toString(id), '^{pick}[0-5]$') AND id NOT IN (7, 8)")];
+        if tables.old.engine == Engine::Plain {
+            conditions.push(format!("NOT (id BETWEEN {pick} AND 59 AND account IN (1, 2, 5))"));
+        }
+    }
     conditions.choose(random).cloned()
 }
 

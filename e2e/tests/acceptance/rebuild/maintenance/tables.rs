@@ -132,7 +132,9 @@ impl Engine {
             }
             _ => "amount Int64, revision UInt64, gone UInt8, sign Int8, note Nullable(String)",
         };
-        format!("id UInt64, account UInt32, day Date, expires DateTime('UTC'), {values}")
+        format!(
+            "id UInt64, account UInt32, day Date, expires DateTime('UTC'), {values}, INDEX accounts account TYPE set(0)"
+        )
     }
 
     /// A query for whole rows, from tuples of an id, a revision and a sign.

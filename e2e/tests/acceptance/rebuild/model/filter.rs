@@ -11,9 +11,18 @@ use rand::seq::IndexedRandom;
 /// Some histories have no filter that keeps their theme.
 const ATTEMPTS: usize = 50;
 
+/// How the condition says that the column has none of the excluded values. An index treats each in its own way.
+#[derive(Clone, Copy)]
+enum Form {
+    Unequal,
+    NotIn,
+    NotMatched,
+}
+
 pub struct Filter {
     column: &'static str,
     excluded: Vec<String>,
+    form: Form,
 }
 
 impl Filter {
@@ -22,13 +31,14 @@ impl Filter {
         if seed % 3 != 2 {
             return None;
         }
-        (0..ATTEMPTS).map(|_| Self::draw(&change.old, history, random)).find(|filter| {
+        let form = [Form::Unequal, Form::NotMatched, Form::NotIn][seed as usize / 3 % 3];
+        (0..ATTEMPTS).map(|_| Self::draw(&change.old, history, form, random)).find(|filter| {
             let selected = filter.select(history);
             starts_with_a_row(&change.old, &selected) && theme::is_met(seed, change, &selected)
         })
     }
 
-    fn draw(table: &Definition, history: &History, random: &mut StdRng) -> Self {
+    fn draw(table: &Definition, history: &History, form: Form, random: &mut StdRng) -> Self {
         let mut columns = table.key.clone();
         match table.partition {
             _ if table.engine == Engine::Plain => columns.extend(["account", "day", "plan", "note"]),
@@ -38,12 +48,17 @@ impl Filter {
         }
         let column = *columns.choose(random).unwrap();
         let rows = history.inserted.choose_multiple(random, 3);
-        Self { column, excluded: rows.map(|row| row[column].replace(NULL, "")).collect() }
+        Self { column, excluded: rows.map(|row| row[column].replace(NULL, "")).collect(), form }
     }
 
     pub fn sql(&self) -> String {
-        Vec::from_iter(self.excluded.iter().map(|value| format!("{} != '{value}'", self.column)))
-            .join(" AND ")
+        let column = self.column;
+        let each = self.excluded.iter().map(|value| match self.form {
+            Form::Unequal => format!("{column} != '{value}'"),
+            Form::NotIn => format!("{column} NOT IN ('{value}') AND {column} IS NOT NULL"),
+            Form::NotMatched => format!("NOT match(toString({column}), '^{value}$')"),
+        });
+        Vec::from_iter(each).join(" AND ")
     }
 
     /// The result has only rows, and no statements.

@@ -8,7 +8,7 @@ mod table;
 
 use super::trial::{Trial, play_selected};
 use crate::case::{Case, case};
-use crate::shapes::UNEVEN;
+use crate::shapes::{TWO_BY_ONE, UNEVEN};
 use crate::stage::Stage;
 use futures::future::LocalBoxFuture;
 use publication_e2e::Result;
@@ -18,6 +18,12 @@ use servers::{BY_HAND, DRAINED, LATE_MOVES, Policy, Tiers, UNMERGED};
 pub const CASES: &[Case] = &[
     case("rebuild_tiers_on_two_replicas", 2, |s| Box::pin(play(s, ON_REPLICAS))),
     case("rebuild_tiers_on_shards", UNEVEN, |s| Box::pin(play(s, ON_SHARDS))),
+    case("rebuild_tiers_in_a_sharded_replicated_database", TWO_BY_ONE, |s| {
+        Box::pin(async {
+            s.replicated_database().await?;
+            play(s, &[scenario("unmoved", BY_HAND, |trial, _| Box::pin(placement::unmoved(trial)))]).await
+        })
+    }),
 ];
 
 const ON_REPLICAS: &[Scenario] = &[

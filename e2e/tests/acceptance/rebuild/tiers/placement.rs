@@ -5,6 +5,7 @@ use super::table::{
     load, load_history, months, move_history, rebuild,
 };
 use crate::rebuild::trial::{Trial, has_outcome, stops_with, warns_of};
+use crate::stage::expect;
 use publication_e2e::Result;
 use serde_json::json;
 
@@ -64,6 +65,21 @@ pub async fn rebalance(trial: &Trial<'_>) -> Result<()> {
         .has_rows("SELECT count(), uniqExact(id), uniqExact(id % 2) FROM {table}", "SELECT 150, 150, 1")
         .await?;
     history_is_cold(trial).await
+}
+
+/// Only the first shard has the cold partition, so the second could not run a MOVE PARTITION from the database's log.
+pub async fn unmoved(trial: &Trial<'_>) -> Result<()> {
+    create(trial, "", Layout { ttl: MOVE_BY_TTL, ..OLD }).await?;
+    load(trial, "", "2023-01-15", 100).await?;
+    trial.sql("ALTER TABLE {table} REMOVE TTL").await?;
+    create(trial, "__pub_new", NEW).await?;
+    let before = checksums(trial).await?;
+    trial.start(json!({})).await?;
+    warns_of(&trial.caught_up().await?, &["Replicated database", "will be on volume hot"])?;
+    has_succeeded(trial, &trial.switch().await?, &before).await?;
+    let records = trial.stage.env.records();
+    let moves = records.iter().filter(|it| it.statement.text.contains("MOVE PARTITION"));
+    expect("the moves", &moves.count(), &0)
 }
 
 /// Small chunks and a low limit of parts stand for a large table.

@@ -9,6 +9,7 @@ use crate::rebuild::chunk::Size;
 use crate::rebuild::lookup::may_read_all_keys;
 use crate::rebuild::method::{Method, Unit};
 use crate::rebuild::replay::Outcome;
+use crate::sql::parse::TableName;
 use crate::types::finding::Finding;
 use std::collections::BTreeSet;
 
@@ -23,7 +24,11 @@ pub(super) async fn warnings(
     method: &Method,
     copiers: &[Pair<'_>],
 ) -> Result<BTreeSet<String>, Finding> {
-    let mut warnings = BTreeSet::new();
+    let mut warnings = BTreeSet::from_iter(method.dictionaries.iter().map(|TableName { database, table }| {
+        format!(
+            "any change of the dictionary {database}.{table}, also a new key, starts the copy again; if its source keeps changing, use a dictionary with LIFETIME(0) until the switch"
+        )
+    }));
     for Pair { server, tables } in copiers {
         warnings.extend(of_scans(request, method, &tables.old.parts).map(str::to_owned));
         for own in method.each_in_use() {
@@ -44,6 +49,11 @@ pub(super) async fn warnings(
             } else if outcomes.contains(&Some(Outcome::Doubtful)) {
                 warnings.insert(format!(
                     "{name} has had a DELETE lately after which its partitions must be compared again; the switch needs a break in such DELETEs for as long as one comparison takes"
+                ));
+            }
+            if !outcomes.is_empty() && own.feed.is_none() {
+                warnings.insert(format!(
+                    "no pause stops an UPDATE or a DELETE of {name}; after one that comes during the switch the rebuild ends as Failed, and you must repeat it on the new table"
                 ));
             }
             let bytes = Size::of(table.parts.list.iter()).bytes;

@@ -197,7 +197,7 @@ pub(super) async fn survey(
         ),
     };
     let (threads, of_threads) = threads::choose(request.max_threads, &described.allowances, size.bytes);
-    view.threads = Some(threads);
+    view.threads = (threads > 0).then_some(threads);
     method.adapt_to(&described.profiles, &described.newer_settings, threads);
     method.select(request.filter.as_ref())?;
     if !has_begun {
