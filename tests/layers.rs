@@ -189,6 +189,7 @@ fn controllers_import_only_earlier_ones() {
         "prune",
         "rebuild",
         "verdict",
+        "work",
     ];
     assert_order("src/controller", "crate::controller::", &order);
 }

@@ -10,7 +10,7 @@ pub use crate::admission::preflight::grants::holds;
 pub use crate::admission::preflight::hidden::{FILTERED_SYSTEM_TABLE, hidden_definitions};
 pub use crate::admission::retention::forgotten;
 pub use crate::admission::writes::LastWrite;
-pub use crate::driver::examination::{Answer, Examined, Facts, Preview, Read, Stage, preview};
+pub use crate::driver::examination::{Answer, Examined, Facts, Preview, Read, Topic, preview};
 pub use crate::driver::prune::{Prunable, Pruner};
 pub use crate::driver::recreated::Listed;
 pub use crate::driver::verdict::excuse::pass_excuse;

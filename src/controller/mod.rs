@@ -1,4 +1,5 @@
-//! The controllers: observe -> decide -> perform -> project. Decisions are the protocol crate's.
+//! The controllers, one for each kind. They observe, let the protocol crate decide, perform, and report in the status. This file
+//! starts the process and elects its leader, and `work.rs` starts the controllers.
 
 mod aftermath;
 mod agenda;
@@ -26,39 +27,26 @@ mod shared;
 mod status_size_tests;
 mod upkeep;
 mod verdict;
+mod work;
 
 pub(crate) use rebuild::last_paused;
 #[doc(hidden)]
 pub use rebuild::standalone::StandaloneRebuild;
 
-use crate::api::{ExtendedCluster, ExtendedPublication, ExtendedSet, ExtendedVerdict, PublicationApproval};
-use crate::environment::now;
 use crate::kubernetes::crds;
 use crate::kubernetes::leader::{Candidacy, Candidate, Term};
-use crate::kubernetes::refused::Refused;
 use crate::kubernetes::scope::Scope;
-use crate::kubernetes::undecodable::Undecodable;
-use crate::kubernetes::watch::{changes, intent_hash, spec_hash};
-use crate::receipts::store::ReceiptStore;
 use crate::telemetry::census::Census;
 use crate::telemetry::health;
 use crate::telemetry::metrics::Metrics;
-use futures::future::{self, BoxFuture};
-use futures::{FutureExt, StreamExt, TryStreamExt};
+use futures::{FutureExt, future};
 use k8s_openapi::api::core::v1::Namespace;
-use kube::runtime::Controller;
-use kube::runtime::controller::Config;
-use kube::runtime::reflector::store::Writer;
-use kube::runtime::reflector::{self, ObjectRef, Store};
+use kube::runtime::reflector;
 use kube::{Api, Client, ResourceExt};
-use parking_lot::Mutex;
-use publication::expiry;
-use running::{CONCURRENCY, PUBLICATIONS, drive};
-use shared::{Caches, Shared, StopFlag, Wakeups};
-use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
+use work::{Parts, work};
 
 /// Passes that go on when leadership is lost: they begin nothing new. Their end is of no account to the next leader.
 const DRAIN_AFTER_LOSS: Duration = Duration::from_secs(30);
@@ -196,195 +184,6 @@ fn answering(mut kubernetes: kube::Config, within: Duration) -> kube::Config {
     // A pass that fails is repeated whole, and a watch as well: retries of each request would take many minutes.
     kubernetes.default_retry = false;
     kubernetes
-}
-
-/// What a process has before it works.
-struct Parts {
-    client: Client,
-    scope: Scope,
-    kube_uid: String,
-    name: String,
-    /// Of which the metrics tell.
-    publications: (Store<ExtendedPublication>, Writer<ExtendedPublication>),
-    sets: (Store<ExtendedSet>, Writer<ExtendedSet>),
-    metrics: Arc<Metrics>,
-    ready: Arc<health::Readiness>,
-    term: Arc<Term>,
-}
-
-/// The controllers, until `stop` comes to pass and what is under way has ended.
-async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
-    let Parts { client, scope, kube_uid, name, publications, sets, metrics, ready, term } = parts;
-    let (publications, publication_writer) = publications;
-    let (clusters, cluster_writer) = reflector::store();
-    // A second watch of the few clusters: publications wait for what its status says. They read what woke them.
-    let (watched, watch_writer) = reflector::store();
-    let (approvals, approval_writer) = reflector::store();
-    let (verdicts, verdict_writer) = reflector::store();
-    let (wake, woken) = Wakeups::channels();
-    let shared = Arc::new(Shared {
-        client: client.clone(),
-        scope: scope.clone(),
-        kube_uid,
-        name,
-        receipts: ReceiptStore::new(client.clone(), watched.clone(), {
-            let wake = wake.clone();
-            move |cluster| wake.cluster(cluster)
-        }),
-        caches: Caches {
-            clusters: watched,
-            publications: publications.clone(),
-            sets: set_cache::SetCache::new(sets.0, &client),
-            verdicts: verdicts.clone(),
-            approvals: approvals.clone(),
-            approvals_ready: Arc::new(health::Readiness::new(1)),
-            undecodable: Undecodable::new(&client),
-            ready: Arc::clone(&ready),
-            written: Arc::default(),
-            since_ms: now().wall_ms,
-        },
-        metrics,
-        stop: StopFlag::new(term),
-        wake,
-        agenda: agenda::Agenda::default(),
-        claims: Arc::default(),
-        queues: queues::Queues::default(),
-        served_waits: served_waits::ServedWaits::default(),
-        has_new_server: per_object::PerObject::default(),
-        refused: Refused::default(),
-    });
-    let of_publications = Arc::new(publication::Context::new(Arc::clone(&shared)));
-    let of_clusters = Arc::new(cluster::Context::new(Arc::clone(&shared), Arc::clone(&of_publications)));
-    let at = (&client, &scope);
-    let undecodable = || Undecodable::new(&client);
-    let cluster_stream = changes(at, cluster_writer, undecodable(), ready.caches(), |c: &ExtendedCluster| {
-        spec_hash(c, cluster::lost_its_finalizer(c).then_some("unguarded"))
-    });
-    let publication_stream =
-        changes(at, publication_writer, shared.caches.undecodable.clone(), ready.caches(), {
-            let (wake, hash) = (shared.wake.clone(), requests::watching::<ExtendedPublication>(&shared));
-            move |publication| {
-                rebuild::wake_if_awaited(publication, &wake);
-                hash(publication)
-            }
-        });
-    let verdict_stream = changes(at, verdict_writer, undecodable(), ready.caches(), |v: &ExtendedVerdict| {
-        intent_hash(v, None)
-    });
-    let approval_stream = changes(
-        at,
-        approval_writer,
-        undecodable(),
-        shared.caches.approvals_ready.caches(),
-        |a: &PublicationApproval| intent_hash(a, None),
-    )
-    .inspect_ok({
-        let shared = Arc::clone(&shared);
-        move |new| approval::wake_publication(new, &shared)
-    });
-    let cluster_changes = changes(at, watch_writer, undecodable(), ready.caches(), |c: &ExtendedCluster| {
-        spec_hash(
-            c,
-            c.status
-                .as_ref()
-                .map(|s| format!("{:?}{:?}{:?}", s.facade_root, s.inventory_digest, s.conditions))
-                .as_deref(),
-        )
-    });
-
-    let signal = {
-        let shared = Arc::clone(&shared);
-        async move {
-            stop.await;
-            shared.stop.set();
-            tracing::info!(
-                "stopping: the operator finishes the statements that it is sending and starts no new ones"
-            );
-        }
-    };
-    let (stop_clusters, stop_publications, stop_verdicts) = {
-        let signal = signal.boxed().shared();
-        (signal.clone(), signal.clone(), signal)
-    };
-    let for_upkeep = upkeep::run(Arc::clone(&shared), stop_clusters.clone());
-    let (cluster_changed, changed_clusters) = futures::channel::mpsc::unbounded();
-    let wakes = (woken.sets, changed_clusters);
-    let for_sets = sets::run(Arc::clone(&of_publications), sets.1, wakes, stop_clusters.clone());
-    let for_placements = placement::run(Arc::clone(&shared), woken.placements, stop_clusters.clone());
-    // A plan writes nothing, and the upkeep finishes a prune that has taken its record.
-    let for_plans = running::answer_each(&shared, plan::reconcile, stop_clusters.clone());
-    let for_prunes = running::answer_each(&shared, prune::reconcile::reconcile, stop_clusters.clone());
-    let for_rebuilds = rebuild::run(Arc::clone(&shared), woken.rebuilds, woken.paused, stop_clusters.clone());
-    let for_requests = requests::run(Arc::clone(&shared), stop_clusters.clone());
-    let config = Config::default().concurrency(CONCURRENCY);
-    let controller = Controller::for_stream(cluster_stream, clusters)
-        .with_config(config.clone())
-        .reconcile_on(woken.clusters.inspect({
-            let ctx = Arc::clone(&of_clusters);
-            move |cluster| ctx.forget_examination(cluster)
-        }))
-        .graceful_shutdown_on(stop_clusters);
-    let for_clusters = drive(controller, cluster::reconcile::reconcile, of_clusters, &shared);
-    let (users, upkept) = (publications.clone(), Arc::clone(&shared));
-    let ttls: Mutex<HashMap<ObjectRef<ExtendedCluster>, _>> = Mutex::default();
-    let controller = Controller::for_stream(publication_stream, publications)
-        .with_config(config.clone().concurrency(PUBLICATIONS))
-        .watches_stream(cluster_changes, move |cluster| {
-            upkept.agenda.wake.notify_one();
-            upkept.wake.placements(ObjectRef::from_obj(&cluster));
-            // Of another cluster with the name finished publications may have waited for one.
-            let ttl = (cluster.uid(), expiry::ttl(&cluster));
-            let mut known = ttls.lock();
-            let new = known.insert(ObjectRef::from_obj(&cluster), ttl.clone()) != Some(ttl);
-            let _ = cluster_changed.unbounded_send((ObjectRef::from_obj(&cluster), new));
-            users_of(&users, &cluster, new)
-        })
-        .reconcile_on(woken.publications)
-        .reconcile_on(woken.after_verdict.inspect({
-            let ctx = Arc::clone(&of_publications);
-            move |object| ctx.verdict_took_effect(object)
-        }))
-        .graceful_shutdown_on(stop_publications);
-    let for_publications = drive(controller, publication::reconcile::reconcile, of_publications, &shared);
-    let controller = Controller::for_stream(approval_stream, approvals)
-        .with_config(config.clone())
-        .reconcile_on(woken.approvals)
-        .graceful_shutdown_on(stop_verdicts.clone());
-    let for_approvals = drive(controller, approval::reconcile::reconcile, Arc::clone(&shared), &shared);
-    let controller = Controller::for_stream(verdict_stream, verdicts)
-        .with_config(config)
-        .graceful_shutdown_on(stop_verdicts);
-    let for_verdicts = drive(
-        controller,
-        verdict::reconcile::reconcile,
-        Arc::new(verdict::Context::new(Arc::clone(&shared))),
-        &shared,
-    );
-    tracing::info!(namespaces = %scope, "running");
-    futures::join!(
-        for_upkeep,
-        for_clusters,
-        for_publications,
-        for_sets,
-        for_placements,
-        for_plans,
-        for_prunes,
-        for_rebuilds,
-        for_requests,
-        for_approvals,
-        for_verdicts
-    );
-    tracing::info!("stopped");
-}
-
-/// Unfinished publications that name a cluster; with `finished`, the others as well: how long they are kept has changed.
-fn users_of(
-    publications: &Store<ExtendedPublication>,
-    cluster: &ExtendedCluster,
-    finished: bool,
-) -> Vec<ObjectRef<ExtendedPublication>> {
-    let concerns = |p: &&Arc<ExtendedPublication>| p.is_of(cluster) && (finished || !p.is_finished());
-    publications.state().iter().filter(concerns).map(|p| ObjectRef::from_obj(p.as_ref())).collect()
 }
 
 async fn shutdown_signal() {

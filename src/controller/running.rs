@@ -17,6 +17,9 @@ use std::time::Duration;
 pub(super) const CONCURRENCY: u16 = 8;
 pub(super) const PUBLICATIONS: u16 = 256;
 
+/// It is ready once the process should stop.
+pub(super) type Stop = futures::future::Shared<futures::future::BoxFuture<'static, ()>>;
+
 /// A defect that one object brings to light must not end the process, and with it every team's publications. What the pass
 /// wrote is in the record, which decides.
 pub(super) async fn caught(pass: impl Future<Output = kube::Result<Action>>) -> kube::Result<Action> {
@@ -28,7 +31,7 @@ pub(super) async fn caught(pass: impl Future<Output = kube::Result<Action>>) -> 
 
 /// After a failed API write the pass is repeated, because whatever it did is in the record. The pass or the watch has
 /// already logged each error.
-pub(super) async fn drive<K: Watched, C, F>(
+pub(super) async fn run_controller<K: Watched, C, F>(
     controller: Controller<K>,
     reconcile: fn(Arc<K>, Arc<C>) -> F,
     ctx: Arc<C>,
@@ -64,7 +67,7 @@ pub(super) async fn answer_each<K: Watched, F>(
     let controller =
         Controller::for_stream(stream, objects).with_config(Config::default().concurrency(CONCURRENCY));
     tokio::select! {
-        () = drive(controller, reconcile, Arc::clone(shared), shared) => {}
+        () = run_controller(controller, reconcile, Arc::clone(shared), shared) => {}
         () = stop => {}
     }
 }

@@ -1,13 +1,13 @@
 //! Runs the controller of `PublicationSet`, whose reconcile is in `publication/set/`.
 
+use super::publication::controller::ChangedCluster;
 use super::publication::{Context, set};
-use super::running::{PUBLICATIONS, drive};
+use super::running::{PUBLICATIONS, Stop, run_controller};
 use super::set_cache::until_forbidden;
 use super::shared::WokenSet;
-use crate::api::{ExtendedCluster, ExtendedSet};
+use crate::api::ExtendedSet;
 use crate::kubernetes::watch::changes;
 use futures::channel::mpsc::UnboundedReceiver;
-use futures::future::{self, BoxFuture};
 use futures::{StreamExt, stream};
 use kube::runtime::Controller;
 use kube::runtime::controller::Config;
@@ -16,15 +16,12 @@ use kube::runtime::reflector::store::Writer;
 use std::sync::Arc;
 use tokio::sync::Notify;
 
-/// A cluster that has changed, and whether that concerns its finished sets too.
-type ChangedCluster = (ObjectRef<ExtendedCluster>, bool);
-
 /// Runs until `stop` comes to pass and what is under way has ended.
 pub(super) async fn run(
     ctx: Arc<Context>,
     writer: Writer<ExtendedSet>,
     (woken, clusters): (UnboundedReceiver<WokenSet>, UnboundedReceiver<ChangedCluster>),
-    stop: future::Shared<BoxFuture<'static, ()>>,
+    stop: Stop,
 ) {
     let shared = Arc::clone(&ctx.shared);
     let cache = &shared.caches.sets;
@@ -62,7 +59,7 @@ pub(super) async fn run(
         .reconcile_on(woken)
         .reconcile_on(users)
         .graceful_shutdown_on(stop.clone());
-    let controller = drive(controller, set::reconcile, ctx, &shared);
+    let controller = run_controller(controller, set::reconcile, ctx, &shared);
     let without_sets = async {
         tokio::select! {
             () = until_forbidden(&shared.client, &shared.scope) => known(),

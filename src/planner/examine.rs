@@ -17,7 +17,7 @@ use publication_protocol::intent::Intent;
 use publication_protocol::phase::Phase;
 use publication_protocol::ports::{AuthorityRead, Catalog, ControlTable};
 use publication_protocol::rule::Rule;
-use publication_protocol::unstable::{Facts, Preview, Read, Stage, preview};
+use publication_protocol::unstable::{Facts, Preview, Read, Topic, preview};
 use std::sync::Arc;
 
 /// One publication, and what has been read for it.
@@ -70,8 +70,8 @@ impl Examiner {
         // `checks::notes` words those of the audit.
         let is_new =
             |finding: &&Finding| examined.audit.iter().all(|audit| !audit.findings.contains(finding));
-        for (stage, findings) in &examined.against {
-            seen.notes.extend(findings.iter().filter(is_new).map(|it| Note::of(it, is_unread(*stage, it))));
+        for (topic, findings) in &examined.against {
+            seen.notes.extend(findings.iter().filter(is_new).map(|it| Note::of(it, is_unread(*topic, it))));
         }
         seen.notes.extend(checks::notes(&examined, terms, self.mode));
         if skips && review.bound.is_some() {
@@ -101,7 +101,7 @@ impl Examiner {
         preview((&self.intent, &self.wanted.terms), self.wanted.in_set, record, &self.facts)
     }
 
-    /// Performs reads until no stage needs one.
+    /// Performs reads until no step of admission needs one.
     async fn read_all(&mut self) -> Preview {
         loop {
             let mut found = self.preview();
@@ -134,10 +134,10 @@ impl Examiner {
 }
 
 /// Whether a finding says only that a read gave no result.
-fn is_unread(stage: Stage, finding: &Finding) -> bool {
-    match stage {
-        Stage::Age | Stage::CandidateName | Stage::Partitions => finding.is_about(Rule::B2),
-        Stage::Distribution => finding.severity == Severity::Wait,
+fn is_unread(topic: Topic, finding: &Finding) -> bool {
+    match topic {
+        Topic::Age | Topic::CandidateName | Topic::Partitions => finding.is_about(Rule::B2),
+        Topic::Distribution => finding.severity == Severity::Wait,
         _ => false,
     }
 }

@@ -1,4 +1,5 @@
-//! State machines without I/O. Each says which call to make next and takes its result.
+//! The order of the steps for each kind of object. A driver reaches ClickHouse and Kubernetes only through the traits in
+//! `ports.rs`. Start with `publisher.rs`, which has the loop of a publication.
 
 pub mod bootstrap;
 mod cas;
@@ -22,6 +23,7 @@ pub mod set;
 pub mod upkeep;
 pub mod verdict;
 
+pub use crate::released::calls::{Call, Input};
 pub use examination::{
     Review, Standing, admission_ask, review, review_references, review_with, where_placed, where_retained,
 };

@@ -1,12 +1,13 @@
-//! The thin async shell: performs what the driver asks, over the ports. No decision is made here.
+//! Runs the pass of a publication: performs what the driver asks for, over the ports. No decision is made here.
+
+pub use crate::released::passes::{pass, resume};
 
 use crate::admission::Terms;
 use crate::driver::intent::Intent;
 use crate::driver::placement;
 use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Owners};
 use crate::driver::{
-    Call, Conclusion, Driver, Held, Input, Memory, Next, ObjectState, Reply, Report, Retries, Tick, Tracker,
-    set,
+    Conclusion, Driver, Held, ObjectState, PortAnswer, PortCall, Report, Tick, Tracker, set,
 };
 use crate::types::phase::Phase;
 
@@ -25,6 +26,30 @@ pub struct Ports<'a, C, K, D, O, E> {
     pub environment: &'a E,
 }
 
+/// [`Ports`] under one name, so that a function need not list its five types.
+pub(crate) trait AllPorts {
+    type Control: ControlTable;
+    type Catalog: Catalog;
+    type Ddl: Ddl;
+    type Owners: Owners;
+    type Environment: Environment;
+
+    #[allow(clippy::type_complexity, reason = "this is the one place that lists them")]
+    fn each(&self) -> Ports<'_, Self::Control, Self::Catalog, Self::Ddl, Self::Owners, Self::Environment>;
+}
+
+impl<C: ControlTable, K: Catalog, D: Ddl, O: Owners, E: Environment> AllPorts for Ports<'_, C, K, D, O, E> {
+    type Control = C;
+    type Catalog = K;
+    type Ddl = D;
+    type Owners = O;
+    type Environment = E;
+
+    fn each(&self) -> Ports<'_, C, K, D, O, E> {
+        Ports { ..*self }
+    }
+}
+
 /// What [`reconcile`] is asked to do.
 #[derive(Debug, Clone)]
 pub struct Request<'a> {
@@ -39,21 +64,14 @@ pub struct Request<'a> {
 }
 
 /// Runs one pass for an object, as the operator does. `hold` is asked at each step: once it gives a reason, nothing new is
-/// dispatched. `written` is as in [`resume`].
-pub async fn reconcile<C, K, D, O, E>(
+/// dispatched. `written` is called with each phase as soon as its write is verified.
+pub async fn reconcile<C: ControlTable, K: Catalog, D: Ddl, O: Owners, E: Environment>(
     request: Request<'_>,
     tracker: &mut Tracker,
     ports: &Ports<'_, C, K, D, O, E>,
     hold: impl Fn() -> Option<Held>,
     written: impl Fn(Phase),
-) -> Conclusion
-where
-    C: ControlTable,
-    K: Catalog,
-    D: Ddl,
-    O: Owners,
-    E: Environment,
-{
+) -> Conclusion {
     if tracker.set.is_some() {
         return Box::pin(set::reconcile_alone(request, tracker, ports, hold, written)).await;
     }
@@ -81,110 +99,56 @@ where
     conclusion
 }
 
-/// Runs one pass to its report. `stopping` is asked at each step: once true, nothing new is dispatched.
-///
-/// Dropping the future is as safe as a crash: a permit that was not used dies with it, and the record tells.
-pub async fn pass<C, K, D, O, E>(
-    intent: Intent,
-    memory: Memory,
-    ports: &Ports<'_, C, K, D, O, E>,
-    stopping: impl Fn() -> bool,
-) -> Report
-where
-    C: ControlTable,
-    K: Catalog,
-    D: Ddl,
-    O: Owners,
-    E: Environment,
-{
-    resume(intent, memory, &mut Retries::default(), ports, stopping, |_| {}).await
-}
-
-/// Like [`pass`], for a caller that keeps [`Retries`] between passes. `written` is called with each phase as soon as its
-/// write is verified, before the statement that follows it is sent.
-pub async fn resume<C, K, D, O, E>(
-    intent: Intent,
-    memory: Memory,
-    retries: &mut Retries,
-    ports: &Ports<'_, C, K, D, O, E>,
-    stopping: impl Fn() -> bool,
-    written: impl Fn(Phase),
-) -> Report
-where
-    C: ControlTable,
-    K: Catalog,
-    D: Ddl,
-    O: Owners,
-    E: Environment,
-{
-    let mut driver = Driver::new(intent, memory).with_retries(std::mem::take(retries));
-    let report = drive(&mut driver, ports, stopping, written).await;
-    retries.clone_from(&driver.pass.retries);
-    report
-}
-
-pub(super) async fn drive<C, K, D, O, E>(
+/// The loop of a pass: it asks the driver for the next call, performs it, and gives the driver the answer.
+pub(crate) async fn drive(
     driver: &mut Driver,
-    ports: &Ports<'_, C, K, D, O, E>,
+    ports: &impl AllPorts,
     stopping: impl Fn() -> bool,
     written: impl Fn(Phase),
-) -> Report
-where
-    C: ControlTable,
-    K: Catalog,
-    D: Ddl,
-    O: Owners,
-    E: Environment,
-{
-    let mut reply = Reply::Input(Input::Begin);
+) -> Report {
+    let Ports { control, catalog, ddl, owners, environment } = ports.each();
+    let mut answer = PortAnswer::Begin;
     loop {
-        let env = ports.environment;
-        let tick = Tick { now: env.now(), random: env.random(), stopping: stopping() };
+        let tick = Tick { now: environment.now(), random: environment.random(), stopping: stopping() };
         let known = driver.pass.report.passed.len();
-        let next = driver.step(reply, &tick);
+        let call = driver.step(answer, &tick);
         driver.pass.report.passed.iter().skip(known).copied().for_each(&written);
-        reply = match next {
-            Next::Place(request) => {
-                let Ports { control, catalog, ddl, environment, .. } = *ports;
-                let ports = placement::Ports { control, catalog, ddl, environment };
-                let outcome =
-                    Box::pin(placement::pass(&request, &mut driver.pass.retries.placing, &ports, &stopping))
-                        .await;
-                Reply::Placed(Box::new(outcome))
+        answer = match call {
+            PortCall::ReadRecord(key) => PortAnswer::Record(control.read_all(&key).await),
+            PortCall::Members { ask, with_activity } => {
+                let activity = if with_activity { Some(catalog.activity().await) } else { None };
+                PortAnswer::Members { members: catalog.members(&ask).await, activity }
             }
-            Next::Read(read) => Reply::Read(read.perform(ports.control, ports.catalog).await),
-            Next::Sync(asks) => Reply::Synced(ports.catalog.sync(&asks).await),
-            Next::SendLocal(permits) => Reply::SentLocal(ports.ddl.send_local(permits).await),
-            Next::Call(call) => Reply::Input(match call {
-                Call::ReadSlot(key) => Input::Slot(ports.control.read_all(&key).await),
-                Call::Members(ask) if driver.needs_only_states() => {
-                    Input::Members(ports.catalog.states(&ask).await)
-                }
-                Call::Members(ask) => {
-                    if driver.needs_activity() {
-                        driver.activity_read(ports.catalog.activity().await);
-                    }
-                    Input::Members(ports.catalog.members(&ask).await)
-                }
-                Call::Preflight(ask) => Input::Preflight(ports.catalog.preflight(&ask).await),
-                Call::Scan(cluster, tokens) => Input::Scan(match driver.scan_server() {
-                    Some(server) => ports.ddl.scan_on(server, &cluster, &tokens).await,
-                    None => ports.ddl.scan(&cluster, &tokens).await,
-                }),
-                Call::Backlog(cluster) => Input::Backlog(ports.ddl.backlog(&cluster).await),
-                Call::Mutate(server, mutation) => {
-                    Input::Mutated(ports.control.mutate(&server, &mutation).await)
-                }
-                Call::ReadExact(server, key) => Input::Exact(ports.control.read_exact(&server, &key).await),
-                Call::Witness(root, version) => Input::Witnessed(ports.owners.witness(root, version).await),
-                Call::OwnerGone(owner) => Input::OwnerGone(ports.owners.owner_gone(&owner).await),
-                Call::Send(permit, order) => {
-                    let (outcome, refusal) = ports.ddl.dispatch(permit, &order).await;
-                    driver.note_refusal(refusal);
-                    Input::Sent(outcome)
-                }
-                Call::Finish(report) => return *report,
+            PortCall::States(ask) => {
+                PortAnswer::Members { members: catalog.states(&ask).await, activity: None }
+            }
+            PortCall::Database(ask) => PortAnswer::Database(catalog.database(&ask).await),
+            PortCall::Partitions(ask) => PortAnswer::Partitions(catalog.partitions(&ask).await),
+            PortCall::Contents(ask) => PortAnswer::Contents(catalog.contents(&ask).await),
+            PortCall::Examine(read) => PortAnswer::Examined(read.perform(control, catalog).await),
+            PortCall::Scan { cluster, tokens, server } => PortAnswer::Scan(match server {
+                Some(server) => ddl.scan_on(&server, &cluster, &tokens).await,
+                None => ddl.scan(&cluster, &tokens).await,
             }),
+            PortCall::Backlog(cluster) => PortAnswer::Backlog(ddl.backlog(&cluster).await),
+            PortCall::Mutate(server, mutation) => {
+                PortAnswer::Mutated(control.mutate(&server, &mutation).await)
+            }
+            PortCall::ReadExact(server, key) => PortAnswer::Exact(control.read_exact(&server, &key).await),
+            PortCall::Witness(root, version) => PortAnswer::Witnessed(owners.witness(root, version).await),
+            PortCall::OwnerGone(owner) => PortAnswer::OwnerGone(owners.owner_gone(&owner).await),
+            PortCall::Send(permit, order) => {
+                let (outcome, refusal) = ddl.dispatch(permit, &order).await;
+                PortAnswer::Sent { outcome, refusal }
+            }
+            PortCall::SendLocal(permits) => PortAnswer::SentLocal(ddl.send_local(permits).await),
+            PortCall::Sync(asks) => PortAnswer::Synced(catalog.sync(&asks).await),
+            PortCall::Place(request, mut remembered) => {
+                let ports = placement::Ports { control, catalog, ddl, environment };
+                let outcome = Box::pin(placement::pass(&request, &mut remembered, &ports, &stopping)).await;
+                PortAnswer::Placed(Box::new(outcome), remembered)
+            }
+            PortCall::Finish(report) => return *report,
         };
     }
 }

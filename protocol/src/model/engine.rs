@@ -1,5 +1,5 @@
 //! The real driver behind numbers. A step of it is computed once, and looked up when it comes up again in another
-//! state: `Driver::next` is a function of driver, input and tick (it has no other way to know anything).
+//! state: `Driver::step` is a function of driver, input and tick (it has no other way to know anything).
 
 use super::input::{InputKey, Sent, Tick};
 use super::intern::Interner;
@@ -9,7 +9,8 @@ use crate::authority::{DispatchPermit, Mutation};
 use crate::classify::Classification;
 use crate::code::ErrorCode;
 use crate::database::DatabaseAsk;
-use crate::driver::{Call, Driver, End, Memory, Next, Retries};
+use crate::driver::examination::Read;
+use crate::driver::{Driver, End, Memory, PortCall, Retries};
 use crate::identity::{Action, CorrelationToken, ServerUuid};
 use crate::intent::Intent;
 use crate::ports::{MembersAsk, SendOutcome};
@@ -147,42 +148,37 @@ impl Engine {
         }
         let (next, call) = self.run(driver, &key.1, tick)?;
         let origin = Origin { driver, input: Box::new(key.1.clone()), tick };
-        let call = match call {
-            Next::Call(call) => self.data(call, origin)?,
-            Next::Read(crate::driver::examination::Read::Database(ask)) => CallData::Database(ask),
-            Next::SendLocal(permits) => self.repair.call(&permits)?,
-            other => return Err(format!("a call that the model does not have: {other:?}")),
-        };
+        let call = self.data(call, origin)?;
         let result = (self.drivers.id(next), self.calls.id(call));
         self.steps.insert(key, result);
         Ok(result)
     }
 
-    fn run(&mut self, driver: u32, key: &InputKey, tick: Tick) -> Result<(Driver, Next), String> {
+    fn run(&mut self, driver: u32, key: &InputKey, tick: Tick) -> Result<(Driver, PortCall), String> {
         let reply = super::input::real(self, key)?;
         let mut next = (*self.drivers.get(driver)).clone();
-        if let InputKey::Sent(call, sent) = key {
-            next.note_refusal(self.sent(*call, *sent)?.1);
-        }
         let call = next.step(reply, &tick.real());
         if let Some(class) = next.pass.forget_what_only_reports_show() {
             self.note_class(class);
-            if let Next::Call(call) = &call {
-                self.judge_decision(class, key, call)?;
-            }
+            self.judge_decision(class, key, &call)?;
         }
         Ok((next, call))
     }
 
     /// F-2: what a pass does right after it classified what it saw. Only proof leads to a statement.
-    fn judge_decision(&mut self, class: Classification, key: &InputKey, call: &Call) -> Result<(), String> {
+    fn judge_decision(
+        &mut self,
+        class: Classification,
+        key: &InputKey,
+        call: &PortCall,
+    ) -> Result<(), String> {
         let InputKey::Slot(rows, _) = key else { return Ok(()) };
         let epoch = rows.iter().flatten().flatten().next().map(|row| self.rows.get(*row).row.dispatch_epoch);
         let decision = match call {
-            Call::Mutate(_, Mutation::Update { row, .. }) if Some(row.dispatch_epoch) == epoch => "Store",
+            PortCall::Mutate(_, Mutation::Update { row, .. }) if Some(row.dispatch_epoch) == epoch => "Store",
             // The scans of N-6 and N-7 come between the decision and its write.
-            Call::Mutate(..) | Call::Scan(..) => "Dispatch",
-            Call::Finish(report) => match report.end {
+            PortCall::Mutate(..) | PortCall::Scan { .. } => "Dispatch",
+            PortCall::Finish(report) => match report.end {
                 End::Waiting => "Wait",
                 End::Stalled => "FailClosed",
                 _ => "Done",
@@ -199,7 +195,7 @@ impl Engine {
     /// The permit of a pending `Send`, issued by the real code again.
     fn permit(&mut self, origin: &Origin) -> Result<DispatchPermit, String> {
         match self.run(origin.driver, &origin.input, origin.tick)? {
-            (_, Next::Call(Call::Send(permit, _))) => Ok(permit),
+            (_, PortCall::Send(permit, _)) => Ok(permit),
             (_, other) => Err(format!("no permit where one was issued before: {other:?}")),
         }
     }
@@ -235,24 +231,26 @@ impl Engine {
         }
     }
 
-    fn data(&mut self, call: Call, origin: Origin) -> Result<CallData, String> {
+    fn data(&mut self, call: PortCall, origin: Origin) -> Result<CallData, String> {
         Ok(match call {
-            Call::ReadSlot(_) => CallData::ReadSlot,
-            Call::Members(ask) => CallData::Members(ask),
-            Call::Preflight(ask) => CallData::Preflight(ask),
-            Call::Scan(..) | Call::Backlog(_) if self.replicated => {
+            PortCall::ReadRecord(_) => CallData::ReadSlot,
+            PortCall::Members { ask, .. } | PortCall::States(ask) => CallData::Members(ask),
+            PortCall::Examine(Read::Preflight(ask)) => CallData::Preflight(ask),
+            PortCall::Database(ask) => CallData::Database(ask),
+            PortCall::SendLocal(permits) => self.repair.call(&permits)?,
+            PortCall::Scan { .. } | PortCall::Backlog(_) if self.replicated => {
                 return Err("P-6: the DDL queue was read for a Replicated database".into());
             }
-            Call::Send(_, order) if order.statement.cluster.is_empty() != self.replicated => {
+            PortCall::Send(_, order) if order.statement.cluster.is_empty() != self.replicated => {
                 return Err("P-6: a statement for another database engine".into());
             }
-            Call::Scan(_, tokens) => CallData::Scan(tokens),
-            Call::Backlog(_) => CallData::Backlog,
-            Call::Mutate(server, mutation) => CallData::Mutate(server, mutation),
-            Call::ReadExact(server, _) => CallData::ReadExact(server),
-            Call::Witness(_, version) => CallData::Witness(version),
-            Call::OwnerGone(owner) => CallData::OwnerGone(owner.uid),
-            Call::Send(permit, order) => {
+            PortCall::Scan { tokens, .. } => CallData::Scan(tokens),
+            PortCall::Backlog(_) => CallData::Backlog,
+            PortCall::Mutate(server, mutation) => CallData::Mutate(server, mutation),
+            PortCall::ReadExact(server, _) => CallData::ReadExact(server),
+            PortCall::Witness(_, version) => CallData::Witness(version),
+            PortCall::OwnerGone(owner) => CallData::OwnerGone(owner.uid),
+            PortCall::Send(permit, order) => {
                 let op = self.intents.iter().position(|i| i.operation == permit.operation());
                 let op = op.or(self.retains.map(|_| super::retention::UPKEEP));
                 let stmt = Stmt {
@@ -264,7 +262,7 @@ impl Engine {
                 };
                 CallData::Send(origin, self.stmts.id(stmt))
             }
-            Call::Finish(report) => {
+            PortCall::Finish(report) => {
                 let ended = Ended {
                     end: report.end,
                     class: report.class,
@@ -278,6 +276,7 @@ impl Engine {
                 }
                 CallData::Finish(ended)
             }
+            other => return Err(format!("a call that the model does not have: {other:?}")),
         })
     }
 

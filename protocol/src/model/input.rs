@@ -6,7 +6,7 @@ use super::state::State;
 use crate::authority::{MutationAnswer, MutationOutcome};
 use crate::database::{DatabaseAnswer, REPLICATED};
 use crate::driver::examination::Answer;
-use crate::driver::{self, Input, Reply};
+use crate::driver::{self, PortAnswer};
 use crate::facade::FacadeSeen;
 use crate::identity::CorrelationToken;
 use crate::ports::{AuthorityRead, MembersAnswer, MembersAsk, ReadFailure, Scope};
@@ -76,14 +76,16 @@ impl Tick {
     }
 }
 
-pub(crate) fn real(engine: &mut Engine, key: &InputKey) -> Result<Reply, String> {
-    Ok(Reply::Input(match key {
-        InputKey::Database(answer) => return Ok(Reply::Read(Answer::Database((**answer).clone()))),
-        InputKey::SentLocal => return Ok(Reply::SentLocal(Vec::new())),
-        InputKey::Begin => Input::Begin,
-        InputKey::Slot(rows, bound) => Input::Slot(slot(engine, rows, *bound)?),
+pub(crate) fn real(engine: &mut Engine, key: &InputKey) -> Result<PortAnswer, String> {
+    Ok(match key {
+        InputKey::Database(answer) => PortAnswer::Database((**answer).clone()),
+        InputKey::SentLocal => PortAnswer::SentLocal(Vec::new()),
+        InputKey::Begin => PortAnswer::Begin,
+        InputKey::Slot(rows, bound) => PortAnswer::Record(slot(engine, rows, *bound)?),
         InputKey::Members(call, found) => match &*engine.calls.get(*call) {
-            CallData::Members(ask) => Input::Members(members(engine, ask, found)?),
+            CallData::Members(ask) => {
+                PortAnswer::Members { members: members(engine, ask, found)?, activity: None }
+            }
             _ => return Err("members without a question".into()),
         },
         InputKey::Preflight(call, found) => match &*engine.calls.get(*call) {
@@ -99,29 +101,32 @@ pub(crate) fn real(engine: &mut Engine, key: &InputKey) -> Result<Reply, String>
                         needs: &[Right::ReadSystem],
                     });
                 }
-                Input::Preflight(answer)
+                PortAnswer::Examined(Answer::Preflight(answer))
             }
             _ => return Err("preflight without a question".into()),
         },
-        InputKey::Scan(None) => Input::Scan(Err(ReadFailure::Unavailable)),
+        InputKey::Scan(None) => PortAnswer::Scan(Err(ReadFailure::Unavailable)),
         InputKey::Scan(Some(entries)) => {
-            Input::Scan(Ok(entries.iter().flat_map(|entry| entry_rows(engine, entry)).collect()))
+            PortAnswer::Scan(Ok(entries.iter().flat_map(|entry| entry_rows(engine, entry)).collect()))
         }
-        InputKey::Backlog => Input::Backlog(Err(ReadFailure::Unavailable)),
+        InputKey::Backlog => PortAnswer::Backlog(Err(ReadFailure::Unavailable)),
         InputKey::Mutated(outcome) => {
-            Input::Mutated(MutationAnswer { outcome: *outcome, transport_calls: 1 })
+            PortAnswer::Mutated(MutationAnswer { outcome: *outcome, transport_calls: 1 })
         }
-        InputKey::Exact(read) => Input::Exact(match read {
+        InputKey::Exact(read) => PortAnswer::Exact(match read {
             Some((at, row)) => {
                 let row = row.map(|id| (*engine.rows.get(id)).clone());
                 Some((real::server(usize::from(*at)).ok_or("no such server")?, row))
             }
             None => None,
         }),
-        InputKey::Witnessed(shown) => Input::Witnessed(*shown),
-        InputKey::OwnerGone(gone) => Input::OwnerGone(*gone),
-        InputKey::Sent(call, sent) => Input::Sent(engine.sent(*call, *sent)?.0),
-    }))
+        InputKey::Witnessed(shown) => PortAnswer::Witnessed(*shown),
+        InputKey::OwnerGone(gone) => PortAnswer::OwnerGone(*gone),
+        InputKey::Sent(call, sent) => {
+            let (outcome, refusal) = engine.sent(*call, *sent)?;
+            PortAnswer::Sent { outcome, refusal }
+        }
+    })
 }
 
 fn slot(engine: &Engine, rows: &[Option<Option<u32>>], bound: u8) -> Result<AuthorityRead, String> {

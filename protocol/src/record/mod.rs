@@ -37,7 +37,7 @@ pub use codec::{RecordError, SCHEMA_VERSION};
 pub(crate) use extension::Load;
 pub use extension::{Extension, MemberTables, Retained};
 pub(crate) use full::{FullRecord, FullSlot};
-pub(crate) use partial::{Group, Mark, Stage};
+pub(crate) use partial::{Group, Mark, PartialStep};
 pub use partial::{Partial, Span, Twin};
 pub use placement::{Lost, Placement, Transition};
 pub use references::{Reference, References, Scanned};

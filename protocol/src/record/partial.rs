@@ -36,7 +36,7 @@ pub struct Partial {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub reverts: bool,
     /// What may be on its way to the servers.
-    pub(crate) stage: Stage,
+    pub(crate) stage: PartialStep,
     /// One for each replica group. Empty from COMMITTED on.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) groups: Vec<Group>,
@@ -53,7 +53,7 @@ pub struct Partial {
 /// Each stage but `Idle` and the two that follow a rename is stored by the CAS that permits its statements.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) enum Stage {
+pub(crate) enum PartialStep {
     /// No REPLACE can still run.
     Idle,
     CreatingTwin,
@@ -201,9 +201,9 @@ impl FullRecord {
         let names = &self.payload.names;
         let is_twin = |name: &String| is_retired_name(&names.target, name);
         let next_name = match &partial.stage {
-            Stage::RenamingTwin(name) => is_twin(name),
-            Stage::Fencing(name) if partial.reverts => is_twin(name),
-            Stage::Fencing(name) => is_candidate_name(names, name) && names.is_source(name),
+            PartialStep::RenamingTwin(name) => is_twin(name),
+            PartialStep::Fencing(name) if partial.reverts => is_twin(name),
+            PartialStep::Fencing(name) => is_candidate_name(names, name) && names.is_source(name),
             _ => true,
         };
         let valid = self.is_partial()

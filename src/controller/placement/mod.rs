@@ -4,7 +4,7 @@ mod reconcile;
 pub(super) mod status;
 
 use super::per_object::PerObject;
-use super::running::drive;
+use super::running::run_controller;
 use super::shared::Shared;
 use crate::api::{ExtendedCluster, TablePlacement};
 use crate::kubernetes::undecodable::Undecodable;
@@ -36,7 +36,7 @@ pub(super) async fn run(
         .with_config(Config::default().concurrency(CONCURRENCY))
         .reconcile_on(woken.flat_map(move |cluster| futures::stream::iter(finder.of(&cluster))))
         .graceful_shutdown_on(stop);
-    drive(controller, reconcile::reconcile, ctx, &shared).await;
+    run_controller(controller, reconcile::reconcile, ctx, &shared).await;
 }
 
 /// What every reconcile of a TablePlacement gets.

@@ -14,19 +14,14 @@ use publication_protocol::driver::Tracker;
 use publication_protocol::driver::set::SetTracker;
 use std::sync::Arc;
 
-/// What one reconcile of a publication leaves to the next.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct Remembered {
-    pub(crate) tracker: Tracker,
-    /// When the present phase began, for the metrics.
-    pub(crate) entered: Option<Entered>,
-}
-
 /// What every reconcile of a ClusterPublication gets.
 pub(crate) struct Context {
     pub(crate) shared: Arc<Shared>,
     pub(super) recorder: Recorder,
-    pub(super) remembered: PerObject<Remembered>,
+    /// What one reconcile of a publication leaves to the next.
+    pub(super) trackers: PerObject<Tracker>,
+    /// When each publication's present phase began, for the metrics.
+    pub(super) entered: PerObject<Option<Entered>>,
     /// What one reconcile of a set leaves to the next, by the UID of its first table.
     pub(super) set_trackers: PerObject<SetTracker>,
     /// G-4: a verdict took effect, and no reconcile has begun since.
@@ -43,7 +38,8 @@ impl Context {
     pub(crate) fn new(shared: Arc<Shared>) -> Self {
         Self {
             recorder: Recorder::new(shared.client.clone(), Reporter::from("publication-operator")),
-            remembered: PerObject::default(),
+            trackers: PerObject::default(),
+            entered: PerObject::default(),
             set_trackers: PerObject::default(),
             new_verdict: PerObject::default(),
             pending_releases: Arc::new(PendingReleases::new(shared.wake.clone())),
@@ -67,11 +63,12 @@ impl Context {
 
     pub(super) fn status_is_unwritable(&self, object: &ExtendedPublication) -> bool {
         let uid = object.metadata.uid.as_deref();
-        uid.is_some_and(|uid| self.remembered.is(uid, |known| known.tracker.status_is_unwritable()))
+        uid.is_some_and(|uid| self.trackers.is(uid, Tracker::status_is_unwritable))
     }
 
     pub(super) fn forget(&self, uid: &str) {
-        self.remembered.remove(uid);
+        self.trackers.remove(uid);
+        self.entered.remove(uid);
         self.new_verdict.remove(uid);
         self.put_off_ms.remove(uid);
         self.check_runs.forget(uid);

@@ -24,7 +24,7 @@ const EXPECTS_CHANGES_MS: u64 = 15 * 60_000;
 
 /// What a reconcile has to do with the object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Stage {
+pub(super) enum Lifecycle {
     /// It needs our finalizer before anything is done for it.
     New,
     /// The driver decides.
@@ -42,7 +42,7 @@ pub(super) struct Input {
     pub(super) cluster: ObjectRef<ExtendedCluster>,
     /// The status before this reconcile.
     pub(super) status: ClusterPublicationStatus,
-    pub(super) stage: Stage,
+    pub(super) lifecycle: Lifecycle,
     /// What the driver gets of the object.
     pub(super) state: ObjectState,
     /// The status shows a slot that is prepared and not dispatched.
@@ -61,16 +61,16 @@ impl Input {
     pub(super) fn new(object: Arc<ExtendedPublication>, written: &Arc<Written>, now_ms: u64) -> Self {
         let status = object.status.clone().unwrap_or_default();
         let state = state(&object, &status, now_ms);
-        let stage = match (object.is_finished(), has_finalizer(object.as_ref()), object.is_deleted()) {
-            (true, _, _) => Stage::Finished,
-            (false, true, _) => Stage::Active,
-            (false, false, true) => Stage::Leaving,
-            (false, false, false) => Stage::New,
+        let lifecycle = match (object.is_finished(), has_finalizer(object.as_ref()), object.is_deleted()) {
+            (true, _, _) => Lifecycle::Finished,
+            (false, true, _) => Lifecycle::Active,
+            (false, false, true) => Lifecycle::Leaving,
+            (false, false, false) => Lifecycle::New,
         };
         Self {
             uid: object.uid().unwrap_or_default(),
             cluster: object.cluster_ref(),
-            stage,
+            lifecycle,
             state,
             prepared: status.is_in(Phase::Prepared),
             release_pending: object.is_release_pending(),

@@ -58,9 +58,9 @@ fn an_object_whose_slot_may_be_left_is_not_finished() {
             0,
         )
     };
-    assert_eq!(failed("ReleasePending").stage, Stage::Active);
+    assert_eq!(failed("ReleasePending").lifecycle, Lifecycle::Active);
     assert!(failed("ReleasePending").state.deadline_passed, "a clock that is set back does not revive it");
-    assert_eq!(failed("Released").stage, Stage::Finished);
+    assert_eq!(failed("Released").lifecycle, Lifecycle::Finished);
 }
 
 // proves: F-3

@@ -3,6 +3,7 @@
 
 mod check_runs;
 mod context;
+pub(super) mod controller;
 mod events;
 mod excuses;
 pub(crate) mod expiry;

@@ -1,6 +1,5 @@
 //! Observe, decide, perform: connects to ClickHouse and runs the protocol's driver over it. Nothing is decided here.
 
-use super::context::Remembered;
 use super::input::Input;
 use super::owners::ObjectOwners;
 use super::reconcile::Subject;
@@ -16,6 +15,7 @@ use crate::environment::{System, kube_now, now};
 use crate::telemetry::metered::{Cas, Metered};
 use kube::{Resource, ResourceExt};
 use publication_protocol::code::ErrorCode;
+use publication_protocol::driver::Tracker;
 use publication_protocol::driver::{Conclusion, End, Held, Report};
 use publication_protocol::finding::Finding;
 use publication_protocol::intent::Intent;
@@ -26,15 +26,15 @@ use std::sync::Arc;
 
 /// Runs one pass of the driver, and keeps what it leaves to the next one.
 pub(super) async fn run(input: &Input, ctx: &Context, resolved: &Resolved) -> Conclusion {
-    let mut remembered = ctx.remembered.get(&input.uid);
+    let mut tracker = ctx.trackers.get(&input.uid);
     if ctx.new_verdict.remove(&input.uid) {
-        remembered.tracker.note_verdict();
+        tracker.note_verdict();
     }
-    let conclusion = match attempt(input, ctx, resolved, &mut remembered).await {
+    let conclusion = match attempt(input, ctx, resolved, &mut tracker).await {
         Ok(conclusion) => conclusion,
-        Err(why) => remembered.tracker.not_connected(&input.state, why, now(), &System.random()),
+        Err(why) => tracker.not_connected(&input.state, why, now(), &System.random()),
     };
-    ctx.remembered.set(&input.uid, remembered);
+    ctx.trackers.set(&input.uid, tracker);
     account_for(input, ctx, &conclusion, &[]).await;
     conclusion
 }
@@ -70,10 +70,10 @@ async fn attempt(
     input: &Input,
     ctx: &Context,
     resolved: &Resolved,
-    remembered: &mut Remembered,
+    tracker: &mut Tracker,
 ) -> Result<Conclusion, Finding> {
     let operation = resolved.operation.as_ref().map_err(Finding::clone)?;
-    if let Some(queued) = remembered.tracker.still_queued(&input.state, &operation.intent, now()) {
+    if let Some(queued) = tracker.still_queued(&input.state, &operation.intent, now()) {
         return Ok(queued);
     }
     let connection = Arc::new(connect(&ctx.shared.client, &operation.cluster).await?.reusing_connections());
@@ -83,7 +83,7 @@ async fn attempt(
         let read = Authority::new(Arc::clone(&connection)).read_all(&rebuild_key(*root, names)).await;
         request.terms.read_rebuild(owner, names, &read)?;
     }
-    let mut conclusion = drive(input, ctx, (operation, request), Arc::clone(&connection), remembered).await;
+    let mut conclusion = run_driver(input, ctx, (operation, request), Arc::clone(&connection), tracker).await;
     settle(input, ctx, &connection, &mut conclusion).await;
     start_checks(input, ctx, operation, connection, &conclusion);
     Ok(conclusion)
@@ -135,12 +135,12 @@ pub(super) fn request<'a>(input: &'a Input, operation: &Operation) -> Request<'a
     }
 }
 
-async fn drive(
+async fn run_driver(
     input: &Input,
     ctx: &Context,
     (operation, request): (&Operation, Request<'_>),
     connection: Arc<Connection>,
-    remembered: &mut Remembered,
+    tracker: &mut Tracker,
 ) -> Conclusion {
     let metrics = &ctx.shared.metrics;
     let queue = ctx.shared.queues.of(&operation.cluster);
@@ -153,16 +153,15 @@ async fn drive(
         owners: &owners(input, ctx, operation),
         environment: &System,
     };
-    let conclusion =
-        reconcile(request, &mut remembered.tracker, &ports, || hold(input, ctx), log::phase).await;
+    let conclusion = reconcile(request, tracker, &ports, || hold(input, ctx), log::phase).await;
 
     metrics.scanned(ddl.scans());
     control.judge(|writes| {
         last_write(&conclusion.report, conclusion.report.passed.len() == writes - conclusion.move_writes)
     });
-    let (left, entered) = phase_time::left(remembered.entered.take(), &conclusion.report);
+    let (left, entered) = phase_time::left(ctx.entered.get(&input.uid), &conclusion.report);
     left.into_iter().for_each(|(phase, ms)| metrics.phase_left(phase, ms));
-    remembered.entered = entered;
+    ctx.entered.set(&input.uid, entered);
     conclusion
 }
 

@@ -1,6 +1,6 @@
 //! One reconcile of a ClusterPublication or a PublicationSet: resolve -> observe -> decide -> perform -> report.
 
-use super::input::{Input, Stage};
+use super::input::{Input, Lifecycle};
 use super::report::{self, report};
 use super::reprobe::probe_cluster;
 use super::resolve::{Resolved, resolve};
@@ -98,7 +98,7 @@ pub(crate) async fn reconcile(object: Arc<ExtendedPublication>, ctx: Arc<Context
         if ctx.pending_releases.take(&input.object) {
             release_slot(&input, &ctx).await;
             // The API server shows the object as finished, and the cache has yet to.
-            if input.stage != Stage::Finished {
+            if input.lifecycle != Lifecycle::Finished {
                 return Ok(Action::await_change());
             }
         }
@@ -115,8 +115,8 @@ pub(super) async fn by_stage(subject: &impl Subject, ctx: &Context) -> kube::Res
         subject.tables().iter().for_each(|table| wake_next(&table.object, ctx));
         return Ok(shared.caches.retry());
     }
-    match whole.stage {
-        Stage::New => {
+    match whole.lifecycle {
+        Lifecycle::New => {
             // The write comes back as a change of the object, which starts the next reconcile.
             let added = set_finalizer(&shared.client, object, Finalizer::Add, version).await;
             if let Some(why) = added.as_ref().err().and_then(|error| refusal("the finalizer", error)) {
@@ -124,8 +124,8 @@ pub(super) async fn by_stage(subject: &impl Subject, ctx: &Context) -> kube::Res
             }
             added.map(|()| Action::await_change())
         }
-        Stage::Active => within_limit(whole, ctx, advance(subject, ctx)).await,
-        Stage::Finished | Stage::Leaving => {
+        Lifecycle::Active => within_limit(whole, ctx, advance(subject, ctx)).await,
+        Lifecycle::Finished | Lifecycle::Leaving => {
             subject.tables().iter().for_each(|table| ctx.just_ended.forget(&table.object));
             let_go(subject, ctx).await?;
             expiry::settle(&whole.object, ctx).await

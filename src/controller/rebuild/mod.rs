@@ -17,7 +17,7 @@ pub(crate) use orphan::last_paused;
 pub(super) use reconcile::wake_if_awaited;
 
 use super::per_object::PerObject;
-use super::running::drive;
+use super::running::run_controller;
 use super::shared::Shared;
 use crate::api::{ExtendedCluster, TableRebuild, TableRebuildStatus};
 use crate::kubernetes::undecodable::Undecodable;
@@ -69,7 +69,7 @@ pub(super) async fn run(
         .with_config(Config::default().concurrency(CONCURRENCY))
         .reconcile_on(woken)
         .graceful_shutdown_on(stop);
-    let reconciling = drive(controller, reconcile::reconcile, Arc::clone(&ctx), &ctx.shared);
+    let reconciling = run_controller(controller, reconcile::reconcile, Arc::clone(&ctx), &ctx.shared);
     let adopting = paused.for_each_concurrent(None, |cluster| orphan::adopt(&ctx.shared, cluster));
     tokio::select! {
         () = reconciling => {}

@@ -6,7 +6,7 @@ use super::{Admitted, Terms, read_failures};
 use crate::authority::read::AuthorityRead;
 use crate::observation::inventory::{Inventory, Member};
 use crate::observation::partitions::{Replica, unsettled};
-use crate::record::{Group, Mark, MemberTables, Partial, Retained, Stage};
+use crate::record::{Group, Mark, MemberTables, Partial, Retained, PartialStep};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::{Names, RowExpectation};
@@ -175,7 +175,7 @@ impl<'a> Subject<'a> {
             retain_seconds: self.retain_seconds(),
             twin: None,
             reverts: false,
-            stage: Stage::Idle,
+            stage: PartialStep::Idle,
             groups,
             repeats: 0,
             error: None,

@@ -1,6 +1,6 @@
 //! The last check (D-1): the record is held, and what admission found must still be true before the statement is sent.
 
-use super::stages::{complete, writers};
+use super::steps::{complete, writers};
 use super::{Examination, Read, Stop, admission_ask};
 use crate::admission::checks::{ContentAsk, recheck};
 use crate::admission::distribution::outdated;

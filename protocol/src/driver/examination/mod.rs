@@ -1,7 +1,7 @@
 //! Whether a candidate may be published, from reads alone. The operator and `plan` both run this code.
 //!
-//! [`admission`] lists the stages before the Keeper record is taken, and [`last_check`] those before the statement is sent.
-//! Both are pure. A stage that lacks a fact names the [`Read`]; the caller performs it, adds the answer to the [`Facts`] and
+//! [`admission`] lists the steps before the Keeper record is taken, and [`last_check`] those before the statement is sent.
+//! Both are pure. A step that lacks a fact names the [`Read`]; the caller performs it, adds the answer to the [`Facts`] and
 //! calls again.
 #![allow(
     clippy::result_large_err,
@@ -11,7 +11,7 @@
 mod last_check;
 mod reads;
 mod review;
-mod stages;
+mod steps;
 
 pub(crate) use last_check::{Objection, last_check};
 pub use reads::{Answer, Facts, Read};
@@ -20,7 +20,7 @@ pub use review::{
     where_retained,
 };
 pub(crate) use review::{drifted, expired, held_against, held_by};
-pub(crate) use stages::writers;
+pub(crate) use steps::writers;
 
 use crate::admission::checks::Audit;
 use crate::admission::placed::Located;
@@ -35,36 +35,36 @@ use crate::types::canonical::Digest;
 use crate::types::finding::Finding;
 use crate::types::identity::{Names, ServerUuid};
 
-/// The order of admission. The operator stops at the first stage that objects. `plan` goes on, to report everything at once.
+/// The order of admission. The operator stops at the first step that objects. `plan` goes on, to report everything at once.
 pub(crate) fn admission(publication: &Examination<'_>) -> Examined {
-    let order: [(Stage, Judge); 17] = [
-        (Stage::History, stages::history),
-        (Stage::Replicas, stages::replicas),
+    let order: [(Topic, Judge); 17] = [
+        (Topic::History, steps::history),
+        (Topic::Replicas, steps::replicas),
         // A recovering replica seems to lack tables that it has, so its database is judged before them.
-        (Stage::Database, stages::database),
-        (Stage::Placement, stages::placement),
-        (Stage::Tables, stages::tables),
-        (Stage::ControlTable, stages::control_table),
-        // The stages below may scan rows, which is wasted on a publication that has to wait anyway.
-        (Stage::Turn, stages::turn),
-        (Stage::Age, stages::age),
-        (Stage::Age, stages::target_writes),
-        (Stage::CandidateName, stages::candidate_name),
-        (Stage::Partitions, stages::partitions),
-        (Stage::Distribution, stages::distribution),
-        (Stage::Preflight, stages::preflight),
-        (Stage::References, stages::references),
-        (Stage::Rebuild, stages::rebuild_proof),
-        // Late, so that nobody is asked to approve a candidate that another stage refuses.
-        (Stage::Checks, stages::checks),
-        (Stage::Rebuild, stages::rebuild_pause),
+        (Topic::Database, steps::database),
+        (Topic::Placement, steps::placement),
+        (Topic::Tables, steps::tables),
+        (Topic::ControlTable, steps::control_table),
+        // The steps below may scan rows, which is wasted on a publication that has to wait anyway.
+        (Topic::Turn, steps::turn),
+        (Topic::Age, steps::age),
+        (Topic::Age, steps::target_writes),
+        (Topic::CandidateName, steps::candidate_name),
+        (Topic::Partitions, steps::partitions),
+        (Topic::Distribution, steps::distribution),
+        (Topic::Preflight, steps::preflight),
+        (Topic::References, steps::references),
+        (Topic::Rebuild, steps::rebuild_proof),
+        // Late, so that nobody is asked to approve a candidate that another step refuses.
+        (Topic::Checks, steps::checks),
+        (Topic::Rebuild, steps::rebuild_pause),
     ];
     let mut found = Examined::of(publication.intent.names.clone());
-    for (stage, judge) in order {
+    for (topic, judge) in order {
         match judge(publication, &mut found) {
             Ok(()) => continue,
             Err(Stop::Needs(read)) => found.needs.push(read),
-            Err(Stop::Against(findings)) => found.against.push((stage, findings)),
+            Err(Stop::Against(findings)) => found.against.push((topic, findings)),
         }
         if publication.purpose != Purpose::Plan {
             break;
@@ -73,9 +73,9 @@ pub(crate) fn admission(publication: &Examination<'_>) -> Examined {
     found
 }
 
-/// A stage of admission.
+/// What a step of admission is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Stage {
+pub enum Topic {
     /// What the Keeper record remembers: used names, newer publications and retained tables (B-7, R-6, T-1).
     History,
     /// The read of both tables on every replica (B-1, B-2).
@@ -133,13 +133,13 @@ pub(crate) enum Purpose {
     Plan,
 }
 
-/// What the stages have found. It is final when it `needs` nothing.
+/// What the steps have found. It is final when it `needs` nothing.
 #[derive(Debug, Clone)]
 pub struct Examined {
-    /// The reads that stages are waiting for.
+    /// The reads that steps are waiting for.
     pub needs: Vec<Read>,
-    /// The stages that object. One without findings is waiting for a step of the operator.
-    pub against: Vec<(Stage, Vec<Finding>)>,
+    /// The steps that object. One without findings is waiting for the operator.
+    pub against: Vec<(Topic, Vec<Finding>)>,
     /// A rollback's candidate has the name that its table has now.
     pub names: Names,
     /// The replicas' tables, without the replicas that do not hold a placed target.
@@ -180,7 +180,7 @@ impl Examined {
 
 type Judge = fn(&Examination<'_>, &mut Examined) -> Result<(), Stop>;
 
-/// Why a stage has not passed.
+/// Why a step has not passed.
 enum Stop {
     Needs(Read),
     Against(Vec<Finding>),

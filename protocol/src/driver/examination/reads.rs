@@ -77,7 +77,7 @@ impl Read {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 #[allow(missing_docs)]
 pub struct Facts {
-    /// The writes in flight. No stage asks for them: the caller reads them beside the members.
+    /// The writes in flight. No step asks for them: the caller reads them beside the members.
     pub activity: Option<ActivityAnswer>,
     pub members: Option<MembersAnswer>,
     pub database: Option<DatabaseAnswer>,

@@ -1,7 +1,7 @@
 //! What the operator would say of a publication before its first write, all of it at once. `plan` shows it.
 
-use super::stages::{complete, standing as references_standing};
-use super::{Examination, Examined, Facts, Purpose, Read, Stage, Stop, admission};
+use super::steps::{complete, standing as references_standing};
+use super::{Examination, Examined, Facts, Purpose, Read, Stop, Topic, admission};
 use crate::admission::placed::Located;
 use crate::admission::preflight::PreflightAnswer;
 use crate::admission::references::{Assessment, Survey};
@@ -76,7 +76,7 @@ pub fn review(
 /// The whole examination, for `plan`.
 #[derive(Debug, Clone)]
 pub struct Preview {
-    /// The Keeper record, with the findings of the stages from [`Stage::Database`] to [`Stage::ControlTable`] and of preflight.
+    /// The Keeper record, with the findings of the steps from [`Topic::Database`] to [`Topic::ControlTable`] and of preflight.
     pub review: Review,
     /// Everything else.
     pub examined: Examined,
@@ -84,7 +84,7 @@ pub struct Preview {
     pub in_set: bool,
 }
 
-/// Runs every stage of admission that the facts allow. `read` is none while the cluster has no control table. `owner_gone` says
+/// Runs every step of admission that the facts allow. `read` is none while the cluster has no control table. `owner_gone` says
 /// whether the owner of a `Prepared` record has been deleted (C-11).
 pub fn preview(
     (intent, terms): (&Intent, &Terms),
@@ -145,7 +145,7 @@ pub fn preview(
     }
     match standing {
         Standing::Held => ignore_the_holder((intent, terms), slot.as_ref(), &mut examined),
-        Standing::Unread => examined.against.retain(|(stage, _)| *stage != Stage::History),
+        Standing::Unread => examined.against.retain(|(topic, _)| *topic != Topic::History),
         _ => {}
     }
     findings.extend(expired(intent));
@@ -173,10 +173,10 @@ fn ignore_the_holder((intent, terms): (&Intent, &Terms), slot: Option<&FullSlot>
     let history = intent.check_slot(slot).err().filter(|finding| !lasts(finding));
     // While its statement is on the way, the target may differ between replicas.
     let is_swapping = slot.is_some_and(|slot| slot.record.phase != Phase::Prepared);
-    for (stage, findings) in &mut examined.against {
-        findings.retain(|finding| match stage {
-            Stage::History => history.as_ref() != Some(finding),
-            Stage::Tables => !is_swapping || finding.code != ErrorCode::TargetInvalid,
+    for (topic, findings) in &mut examined.against {
+        findings.retain(|finding| match topic {
+            Topic::History => history.as_ref() != Some(finding),
+            Topic::Tables => !is_swapping || finding.code != ErrorCode::TargetInvalid,
             _ => true,
         });
     }
@@ -184,10 +184,10 @@ fn ignore_the_holder((intent, terms): (&Intent, &Terms), slot: Option<&FullSlot>
 
 /// Moves out the findings that a [`Review`] has, and adds what the operator would do about a placement first.
 fn take_reviewed(examined: &mut Examined) -> Vec<Finding> {
-    use Stage::{ControlTable, Database, Placement, Preflight, Tables};
+    use Topic::{ControlTable, Database, Placement, Preflight, Tables};
     let is_reviewed =
-        |stage: Stage| matches!(stage, Database | Placement | Tables | ControlTable | Preflight);
-    let against = examined.against.extract_if(.., |(stage, _)| is_reviewed(*stage));
+        |topic: Topic| matches!(topic, Database | Placement | Tables | ControlTable | Preflight);
+    let against = examined.against.extract_if(.., |(topic, _)| is_reviewed(*topic));
     let mut findings: Vec<Finding> = against.flat_map(|(_, findings)| findings).collect();
     findings.extend(examined.subject.iter().flat_map(|it| examined.located.transition(&it.cluster())));
     let is_of_checks = |finding: &Finding| examined.audit.iter().any(|it| it.findings.contains(finding));
@@ -216,7 +216,7 @@ pub fn review_with(
 pub fn where_retained(intent: &Intent, terms: &Terms, read: &AuthorityRead) -> (Intent, Option<Finding>) {
     let Preview { review, examined, .. } =
         preview((intent, terms), false, (Some(read), None), &Facts::default());
-    let history = examined.against.into_iter().filter(|(stage, _)| *stage == Stage::History);
+    let history = examined.against.into_iter().filter(|(topic, _)| *topic == Topic::History);
     let against = history.flat_map(|(_, findings)| findings).find(|it| !review.findings.contains(it));
     (Intent { names: examined.names, ..intent.clone() }, against)
 }

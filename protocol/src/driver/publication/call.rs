@@ -1,111 +1,102 @@
-//! What the driver asks its shell for, and what it is given: one call, one input.
+//! What the driver asks of the ports, and what it gets back: one call, and one answer. `drive` in `driver/publisher.rs`
+//! performs every call.
 
 use super::Report;
-use crate::admission::preflight::{PreflightAnswer, PreflightAsk};
+use crate::admission::activity::ActivityAnswer;
+use crate::admission::checks::{ContentAnswer, ContentAsk};
+use crate::admission::partitions::{PartitionAnswer, PartitionAsk};
 use crate::authority::local::{LocalOutcome, LocalPermit, SyncAsk};
 use crate::authority::read::AuthorityRead;
+use crate::authority::refusal::Refusal;
 use crate::authority::{DispatchPermit, Mutation, MutationAnswer, Now};
 use crate::driver::examination::{Answer, Read};
+use crate::driver::placement;
 use crate::driver::ports::{Order, SendOutcome};
 use crate::observation::backlog::Backlog;
+use crate::observation::database::{DatabaseAnswer, DatabaseAsk};
 use crate::observation::failure::ReadFailure;
 use crate::observation::members::{MembersAnswer, MembersAsk};
 use crate::observation::queue::QueueRow;
 use crate::record::{Owner, VersionedRow};
 use crate::types::identity::{CorrelationToken, Random, RootId, ServerUuid};
 
-/// The next port call. Not `Clone`: a permit may be inside.
+/// The next call of a port. It cannot be cloned, because it may hold a permit.
 #[derive(Debug)]
-pub enum Call {
-    /// [`crate::driver::ports::ControlTable::read_all`].
-    ReadSlot(String),
-    /// [`crate::driver::ports::Catalog::members`].
-    Members(MembersAsk),
-    /// [`crate::driver::ports::Catalog::preflight`].
-    Preflight(PreflightAsk),
-    /// [`crate::driver::ports::Ddl::scan`].
-    Scan(String, Vec<CorrelationToken>),
-    /// [`crate::driver::ports::Ddl::backlog`].
+pub(crate) enum PortCall {
+    /// Reads the Keeper record with this key on every replica.
+    ReadRecord(String),
+    /// Reads tables on every replica, and on request first the writes that are running (N-2).
+    Members {
+        ask: MembersAsk,
+        with_activity: bool,
+    },
+    /// Reads only as much of the tables as shows what a statement has done. The answer is `Members`.
+    States(MembersAsk),
+    Database(DatabaseAsk),
+    Partitions(PartitionAsk),
+    Contents(ContentAsk),
+    /// Makes any other read of admission or of the last check.
+    Examine(Read),
+    /// Looks for these statements in the DDL queue, on this server or else on any.
+    Scan {
+        cluster: String,
+        tokens: Vec<CorrelationToken>,
+        server: Option<ServerUuid>,
+    },
+    /// Lists the unfinished entries in the DDL queue of this cluster.
     Backlog(String),
-    /// [`crate::driver::ports::ControlTable::mutate`].
+    /// Writes the Keeper record with a compare-and-swap.
     Mutate(ServerUuid, Mutation),
-    /// [`crate::driver::ports::ControlTable::read_exact`].
+    /// Reads the record back from the server that has written it.
     ReadExact(ServerUuid, String),
-    /// [`crate::driver::ports::Owners::witness`].
+    /// Shows the record's version in the object's status (C-14).
     Witness(RootId, u64),
-    /// [`crate::driver::ports::Owners::owner_gone`].
     OwnerGone(Owner),
-    /// [`crate::driver::ports::Ddl::send`].
+    /// Sends one statement to the DDL queue, such as the EXCHANGE.
     Send(DispatchPermit, Order),
-    /// The pass is over.
+    /// Sends statements to single servers.
+    SendLocal(Vec<LocalPermit>),
+    Sync(Vec<SyncAsk>),
+    /// Runs a pass of a TablePlacement for the candidate (V-4).
+    Place(Box<placement::Request>, placement::Remembered),
+    /// Ends the pass.
     Finish(Box<Report>),
 }
 
-/// The result of the last call.
+impl PortCall {
+    pub(crate) fn members(ask: MembersAsk) -> Self {
+        Self::Members { ask, with_activity: false }
+    }
+}
+
+/// The result of the last [`PortCall`].
 #[derive(Debug)]
-pub enum Input {
-    /// Starts the pass.
+pub(crate) enum PortAnswer {
+    /// Starts the pass, or continues one that a set has stopped.
     Begin,
-    /// Of [`Call::ReadSlot`].
-    Slot(AuthorityRead),
-    /// Of [`Call::Members`].
-    Members(MembersAnswer),
-    /// Of [`Call::Preflight`].
-    Preflight(PreflightAnswer),
-    /// Of [`Call::Scan`].
+    Record(AuthorityRead),
+    Members {
+        members: MembersAnswer,
+        activity: Option<ActivityAnswer>,
+    },
+    Database(DatabaseAnswer),
+    Partitions(PartitionAnswer),
+    Contents(ContentAnswer),
+    Examined(Answer),
     Scan(Result<Vec<QueueRow>, ReadFailure>),
-    /// Of [`Call::Backlog`].
     Backlog(Result<Vec<Backlog>, ReadFailure>),
-    /// Of [`Call::Mutate`].
     Mutated(MutationAnswer),
-    /// Of [`Call::ReadExact`].
     Exact(Option<(ServerUuid, Option<VersionedRow>)>),
-    /// Of [`Call::Witness`].
     Witnessed(bool),
-    /// Of [`Call::OwnerGone`].
     OwnerGone(Option<bool>),
-    /// Of [`Call::Send`].
-    Sent(SendOutcome),
-}
-
-/// What the driver asks its own shell for. Programs match [`Call`] exhaustively, so a later call is a variant of this.
-#[derive(Debug)]
-pub(crate) enum Next {
-    Call(Call),
-    /// A read that [`Call`] does not have.
-    Read(Read),
-    /// [`crate::driver::placement::pass`].
-    Place(Box<crate::driver::placement::Request>),
-    /// [`crate::driver::ports::Ddl::send_local`].
-    SendLocal(Vec<LocalPermit>),
-    /// [`crate::driver::ports::Catalog::sync`].
-    Sync(Vec<SyncAsk>),
-}
-
-/// The result of the last [`Next`].
-#[derive(Debug)]
-pub(crate) enum Reply {
-    Input(Input),
-    Read(Answer),
-    Placed(Box<crate::driver::placement::Outcome>),
+    /// `refusal` is set if the server has refused the statement before it reached the queue (N-6).
+    Sent {
+        outcome: SendOutcome,
+        refusal: Option<Refusal>,
+    },
     SentLocal(Vec<LocalOutcome>),
     Synced(Vec<LocalOutcome>),
-}
-
-impl From<Call> for Next {
-    fn from(call: Call) -> Self {
-        Self::Call(call)
-    }
-}
-
-impl From<Read> for Next {
-    fn from(read: Read) -> Self {
-        match read {
-            Read::Members(ask) => Call::Members(ask).into(),
-            Read::Preflight(ask) => Call::Preflight(ask).into(),
-            newer => Self::Read(newer),
-        }
-    }
+    Placed(Box<placement::Outcome>, placement::Remembered),
 }
 
 /// Time, randomness and the wish to stop, read by the shell for each step.

@@ -1,4 +1,4 @@
-//! The driver: a sans-IO state machine that says which port call comes next and takes its result.
+//! The driver of a publication. It does no I/O: it says which port to call next, and takes the answer (`call.rs`).
 //!
 //! One pass serves one operation. It goes through the folders in this order, and may end in any of them:
 //!
@@ -13,7 +13,7 @@
 //! A stage owns what it needs when its call is answered, and returns what happens next (`stage.rs`). What outlives a stage is
 //! in `pass.rs`. [`Driver`] only routes.
 //!
-//! `Clone + Hash` (the permit leaves by value inside [`Call::Send`] and is never part of the state), so that a
+//! `Clone + Hash` (the permit leaves by value inside the call that sends its statement and is never part of the state), so that a
 //! model checker can run exactly this code.
 
 mod admit;
@@ -28,8 +28,8 @@ mod repair;
 mod stage;
 
 pub(crate) use admit::ownership::abandoned;
-pub use call::{Call, Input, Tick};
-pub(crate) use call::{Next, Reply};
+pub use call::Tick;
+pub(crate) use call::{PortAnswer, PortCall};
 pub(crate) use dispatch::record_write::unwritten;
 #[cfg(test)]
 pub(crate) use in_set::gates::gates;
@@ -47,13 +47,10 @@ pub use repair::Progress;
 pub(super) use repair::new_table::places;
 
 use crate::admission::Terms;
-use crate::admission::activity::ActivityAnswer;
-use crate::authority::refusal::Refusal;
 use crate::driver::due::Upkeep;
 use crate::driver::intent::Intent;
-use crate::types::identity::ServerUuid;
-use admit::{Admitting, prepare};
-use dispatch::last_check::LastCheck;
+use crate::released::calls::Activity;
+use admit::prepare;
 use dispatch::record_write::After;
 use observe::Observing;
 use pass::Pass;
@@ -77,12 +74,14 @@ const POLLS_OFTEN_MAX: u32 = 16;
 pub struct Driver {
     pub(crate) pass: Pass,
     stage: Stage,
+    /// Only the released [`Self::next`] uses this.
+    pub(crate) activity: Activity,
 }
 
 impl Driver {
     /// Begins a pass.
     pub fn new(intent: Intent, memory: Memory) -> Self {
-        Self { pass: Pass::new(intent, memory), stage: Stage::Start }
+        Self { pass: Pass::new(intent, memory), stage: Stage::Start, activity: Activity::default() }
     }
 
     pub(crate) fn with_retries(mut self, retries: Retries) -> Self {
@@ -100,27 +99,17 @@ impl Driver {
         self
     }
 
-    /// Takes the result of the last call and gives the next one. Total: an input that does not fit the state ends
-    /// the pass without an effect.
-    pub fn next(&mut self, input: Input, tick: &Tick) -> Call {
-        if let Next::Call(call) = self.step(Reply::Input(input), tick) {
-            return call;
-        }
-        self.stage = Stage::Done;
-        self.pass.finish(Ending::halted())
-    }
-
-    /// Like [`Self::next`], for a shell that can perform every call.
-    pub(crate) fn step(&mut self, reply: Reply, tick: &Tick) -> Next {
+    /// Takes the answer to the last call, and gives the next call. An answer that does not fit ends the pass without an effect.
+    pub(crate) fn step(&mut self, reply: PortAnswer, tick: &Tick) -> PortCall {
         let pass = &mut self.pass;
         let mut then = std::mem::replace(&mut self.stage, Stage::Done).resume(pass, reply, tick);
         loop {
             then = match then {
-                Then::Wait(stage, next) => {
+                Then::Wait(stage, call) => {
                     self.stage = stage;
-                    return observe::database::through_log(&self.pass, next, self.scan_server());
+                    return observe::database::through_log(&self.pass, call);
                 }
-                Then::ReadRecord(stage) => stage.asks(Call::ReadSlot(pass.intent.key().to_string())),
+                Then::ReadRecord(stage) => stage.asks(PortCall::ReadRecord(pass.intent.key().to_string())),
                 Then::Take(slot, admitted) => prepare::take(pass, slot.as_ref(), admitted, tick),
                 Then::Prepared(slot) => prepare::prepared(pass, slot, tick),
                 Then::Release(slot, why) => prepare::give_back(&slot, why, tick),
@@ -130,51 +119,14 @@ impl Driver {
                     pass.hold(if tick.stopping { Held::Stopping } else { Held::Suspended }, tick)
                 }
                 Then::Trouble(findings) => pass.troubled(findings, tick),
-                Then::End(ending) => return pass.finish(ending).into(),
+                Then::End(ending) => return PortCall::Finish(pass.finish(ending)),
             };
         }
     }
 
-    /// Whether the shell must pass [`crate::driver::ports::Catalog::activity`] to [`Self::activity_read`] before it performs the
-    /// [`Call::Members`] that it was just given.
-    pub fn needs_activity(&self) -> bool {
-        match &self.stage {
-            Stage::Admitting(Admitting { facts, .. }) | Stage::LastCheck(LastCheck::Tables { facts, .. }) => {
-                // Y-6: a rebuild deals with the writers itself.
-                facts.members.is_none() && self.pass.terms.rebuild.is_none()
-            }
-            Stage::NewTableCheck(check) => check.needs_activity(),
-            _ => false,
-        }
-    }
-
-    /// Takes the answer that [`Self::needs_activity`] asked for.
-    pub fn activity_read(&mut self, answer: ActivityAnswer) {
-        match &mut self.stage {
-            Stage::Admitting(Admitting { facts, .. }) | Stage::LastCheck(LastCheck::Tables { facts, .. }) => {
-                facts.activity = Some(answer);
-            }
-            Stage::NewTableCheck(check) => check.activity = Some(answer),
-            _ => {}
-        }
-    }
-
-    /// Whether the pending [`Call::Members`] needs only [`crate::driver::ports::Catalog::states`].
-    pub(crate) fn needs_only_states(&self) -> bool {
-        matches!(self.stage, Stage::Observing(Observing::Members { .. }))
-    }
-
-    /// The server that must answer the pending [`Call::Scan`]. Keeper shows a session its own writes, so only the initiator
-    /// is sure to see an entry that it created.
-    pub(crate) fn scan_server(&self) -> Option<&ServerUuid> {
-        let confirming = matches!(self.stage, Stage::RefusalCheck(_));
-        self.pass.retries.refused.as_ref().filter(|_| confirming).map(|(refusal, _)| &refusal.server)
-    }
-
-    /// Tells the driver, before [`Input::Sent`], whether the initiator refused the statement.
-    pub(crate) fn note_refusal(&mut self, refusal: Option<Refusal>) {
-        if let Stage::Sending(sending) = &self.stage {
-            sending.note_refusal(&mut self.pass.retries, refusal);
-        }
+    /// Ends the pass without an effect.
+    pub(crate) fn halt(&mut self) -> Box<Report> {
+        self.stage = Stage::Done;
+        self.pass.finish(Ending::halted())
     }
 }

@@ -1,7 +1,7 @@
 //! What the stages of a pass share: the request, the record as it was last seen, and the report so far.
 
 use super::record_read::{self, SlotRead};
-use super::{Call, End, Memory, Met, Progress, Report, Retries, Tick};
+use super::{End, Memory, Met, PortCall, Progress, Report, Retries, Tick};
 use crate::admission::Terms;
 use crate::authority::control_table::FacadeSeen;
 use crate::authority::read::AuthorityRead;
@@ -17,7 +17,7 @@ use crate::observation::members::{MemberAnswer, MembersAnswer, MembersAsk, Scope
 use crate::record::{Extension, FullSlot};
 use crate::sql::parse::TableName;
 use crate::types::finding::Finding;
-use crate::types::identity::ServerUuid;
+use crate::types::identity::{CorrelationToken, ServerUuid};
 use crate::types::rule::Rule;
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -104,8 +104,13 @@ impl Pass {
         }
     }
 
-    pub(super) fn ask_with_health(&self, names: Vec<String>) -> Call {
-        Call::Members(MembersAsk { health_of: Some(self.intent.names.target.clone()), ..self.ask(names) })
+    pub(super) fn ask_with_health(&self, names: Vec<String>) -> MembersAsk {
+        MembersAsk { health_of: Some(self.intent.names.target.clone()), ..self.ask(names) }
+    }
+
+    /// The call that looks for these statements in the DDL queue, on any server.
+    pub(super) fn scan(&self, tokens: Vec<CorrelationToken>) -> PortCall {
+        PortCall::Scan { cluster: self.intent.names.cluster.clone(), tokens, server: None }
     }
 
     pub(super) fn inventory(&self, answer: &MembersAnswer) -> Result<Inventory, Finding> {

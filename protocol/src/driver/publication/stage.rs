@@ -1,7 +1,7 @@
 //! The stages of a pass, and what each of them can return.
 #![allow(clippy::large_enum_variant, reason = "a driver has one of each at a time")]
 
-use super::{After, End, Input, Next, Pass, Reply, Requeue, Tick};
+use super::{After, End, Pass, PortAnswer, PortCall, Requeue, Tick};
 use crate::admission::Admitted;
 use crate::authority::Write;
 use crate::driver::intent::invariant;
@@ -59,43 +59,50 @@ pub(crate) enum Stage {
 }
 
 impl Stage {
-    pub(crate) fn asks(self, call: impl Into<Next>) -> Then {
-        Then::Wait(self, call.into())
+    pub(crate) fn asks(self, call: PortCall) -> Then {
+        Then::Wait(self, call)
     }
 
-    pub(super) fn resume(self, pass: &mut Pass, mut reply: Reply, tick: &Tick) -> Then {
+    pub(super) fn resume(self, pass: &mut Pass, mut reply: PortAnswer, tick: &Tick) -> Then {
         // Admission finds the holders of a placed table by itself.
         if !matches!(self, Self::Admitting(_)) {
             placement::narrow(pass, matches!(self, Self::Moving(_)), &mut reply);
-            if let Reply::Input(Input::Members(answer)) = &reply {
+            if let PortAnswer::Members { members: answer, .. } = &reply {
                 pass.note_versions(answer);
             }
         }
         match (self, reply) {
-            (Self::Start, Reply::Input(Input::Begin)) => Then::ReadRecord(Self::Opening),
-            (Self::Opening, Reply::Input(Input::Slot(read))) => ownership::open(pass, &read, tick),
-            (Self::AskingOwner(stage), Reply::Input(Input::OwnerGone(gone))) => {
-                stage.resume(pass, gone, tick)
+            (Self::Start, PortAnswer::Begin) => Then::ReadRecord(Self::Opening),
+            (Self::Opening, PortAnswer::Record(read)) => ownership::open(pass, &read, tick),
+            (Self::AskingOwner(stage), PortAnswer::OwnerGone(gone)) => stage.resume(pass, gone, tick),
+            (Self::OtherSet(stage), reply) => stage.resume(pass, reply, tick),
+            (Self::FirstLook(stage), PortAnswer::Members { members: answer, .. }) => {
+                stage.resume(pass, &answer)
             }
-            (Self::OtherSet(stage), Reply::Input(input)) => stage.resume(pass, input, tick),
-            (Self::FirstLook(stage), Reply::Input(Input::Members(answer))) => stage.resume(pass, &answer),
-            (Self::LookingBack(stage), Reply::Input(Input::Members(answer))) => stage.resume(pass, &answer),
+            (Self::LookingBack(stage), PortAnswer::Members { members: answer, .. }) => {
+                stage.resume(pass, &answer)
+            }
             (Self::Admitting(stage), reply) => stage.resume(pass, reply, tick),
-            (Self::AdmittingGuest, Reply::Input(Input::Members(answer))) => guest::resume(pass, &answer),
-            (Self::Confirming(stage), Reply::Input(Input::Slot(read))) => stage.resume(pass, &read),
+            (Self::AdmittingGuest, PortAnswer::Members { members: answer, .. }) => {
+                guest::resume(pass, &answer)
+            }
+            (Self::Confirming(stage), PortAnswer::Record(read)) => stage.resume(pass, &read),
             (Self::Moving(stage), reply) => stage.resume(pass, reply, tick),
-            (Self::Placing, Reply::Placed(outcome)) => placement::resume(pass, *outcome),
-            (Self::Witnessing(stage), Reply::Input(Input::Witnessed(shown))) => stage.resume(pass, shown),
+            (Self::Placing, PortAnswer::Placed(outcome, remembered)) => {
+                pass.retries.placing = remembered;
+                placement::resume(pass, *outcome)
+            }
+            (Self::Witnessing(stage), PortAnswer::Witnessed(shown)) => stage.resume(pass, shown),
             (Self::QueueCheck(stage), reply) => stage.resume(pass, reply, tick),
             (Self::LastCheck(stage), reply) => stage.resume(pass, reply, tick),
-            (Self::Writing(stage), Reply::Input(input)) => stage.resume(pass, input, tick),
+            (Self::Writing(stage), reply) => stage.resume(pass, reply, tick),
             (Self::Sending(stage), reply) => stage.resume(pass, reply, tick),
             (Self::RefusalCheck(stage), reply) => stage.resume(pass, reply, tick),
             (Self::Observing(stage), reply) => stage.resume(pass, reply, tick),
             (Self::Replacing(stage), reply) => stage.resume(pass, reply, tick),
             (Self::NewTableCheck(stage), reply) => stage.resume(pass, reply, tick),
             (Self::Diagnosing(stage), reply) => stage.resume(pass, reply),
-            (Self::Stopped(stage), Reply::Input(Input::Begin)) => stage.resume(&pass.set, tick),
+            (Self::Stopped(stage), PortAnswer::Begin) => stage.resume(&pass.set, tick),
             _ => Then::halt(),
         }
     }
@@ -106,7 +113,7 @@ impl Stage {
 #[must_use]
 pub(crate) enum Then {
     /// The shell makes the call, and the stage gets its result.
-    Wait(Stage, Next),
+    Wait(Stage, PortCall),
     /// The same for a read of the target's record on every replica.
     ReadRecord(Stage),
     /// Nothing stands against the operation, so it takes the free record.

@@ -19,7 +19,7 @@ use crate::admission::references::introduce;
 use crate::authority::Now;
 use crate::driver::intent::Intent;
 use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Owners};
-use crate::driver::publisher::{Ports, Request};
+use crate::driver::publisher::{AllPorts, Ports, Request};
 use crate::driver::{Conclusion, End, Held, Memory, ObjectState, Report, Tick, Tracker, troubled};
 use crate::record::Membership;
 use crate::sql::parse::TableName;
@@ -92,20 +92,13 @@ pub fn check(tables: &[&Names]) -> Result<(), Finding> {
 ///
 /// [`Owners::witness`] is called for the first of `tables` only, and approvals are taken from its terms. `written` gets the
 /// position of the table too.
-pub async fn reconcile<C, K, D, O, E>(
+pub async fn reconcile<C: ControlTable, K: Catalog, D: Ddl, O: Owners, E: Environment>(
     mut tables: Vec<Request<'_>>,
     tracker: &mut SetTracker,
     ports: &Ports<'_, C, K, D, O, E>,
     hold: impl Fn() -> Option<Held>,
     written: impl Fn(usize, Phase),
-) -> SetConclusion
-where
-    C: ControlTable,
-    K: Catalog,
-    D: Ddl,
-    O: Owners,
-    E: Environment,
-{
+) -> SetConclusion {
     if let Err(finding) = check(&tables.iter().map(|table| &table.intent.names).collect::<Vec<_>>()) {
         let objects: Vec<&ObjectState> = tables.iter().map(|table| table.object).collect();
         return tracker.not_connected(
@@ -123,20 +116,13 @@ where
 }
 
 /// U-3: runs one pass for a publication that has guests. It keeps its own approval.
-pub(super) async fn reconcile_alone<C, K, D, O, E>(
+pub(super) async fn reconcile_alone(
     mut request: Request<'_>,
     tracker: &mut Tracker,
-    ports: &Ports<'_, C, K, D, O, E>,
+    ports: &impl AllPorts,
     hold: impl Fn() -> Option<Held>,
     written: impl Fn(Phase),
-) -> Conclusion
-where
-    C: ControlTable,
-    K: Catalog,
-    D: Ddl,
-    O: Owners,
-    E: Environment,
-{
+) -> Conclusion {
     request.terms.checks.bound = request.terms.checks.apply();
     let names = &request.intent.names;
     let name = TableName { database: names.database.clone(), table: names.target.clone() };
@@ -154,21 +140,14 @@ where
 }
 
 /// `tables` is not empty.
-async fn publish<C, K, D, O, E>(
+async fn publish(
     tables: Vec<Request<'_>>,
     demand: Option<Demand>,
     tracker: &mut SetTracker,
-    ports: &Ports<'_, C, K, D, O, E>,
+    ports: &impl AllPorts,
     hold: impl Fn() -> Option<Held>,
     written: impl Fn(usize, Phase),
-) -> SetConclusion
-where
-    C: ControlTable,
-    K: Catalog,
-    D: Ddl,
-    O: Owners,
-    E: Environment,
-{
+) -> SetConclusion {
     let set = Membership::id_of(tables.iter().map(|table| table.intent.operation));
     let mut pass = Pass::new(set, tables[0].intent.clone(), std::mem::take(tracker));
     let alone = demand.is_none();
@@ -186,30 +165,23 @@ where
         }
     };
     let outcome = shell::run(&mut pass, ports, &|| hold().is_some(), &written).await;
-    let (conclusion, kept) = pass.conclude(outcome, &asked, (alone, hold()), &tick(ports.environment));
+    let (conclusion, kept) = pass.conclude(outcome, &asked, (alone, hold()), &tick(ports.each().environment));
     *tracker = kept;
     conclusion
 }
 
 /// S-4: takes a committed set forward from the records alone. `like` names one of its targets.
-pub(super) async fn carry<C, K, D, O, E>(
+pub(super) async fn carry(
     (set, like): (Digest, Intent),
     tracker: &mut SetTracker,
-    ports: &Ports<'_, C, K, D, O, E>,
+    ports: &impl AllPorts,
     stopping: impl Fn() -> bool,
-) -> SetConclusion
-where
-    C: ControlTable,
-    K: Catalog,
-    D: Ddl,
-    O: Owners,
-    E: Environment,
-{
+) -> SetConclusion {
     let name = TableName { database: like.names.database.clone(), table: like.names.target.clone() };
     let mut pass = Pass::new(set, like, std::mem::take(tracker));
     pass.table(&name);
     let outcome = shell::run(&mut pass, ports, &stopping, &|_, _| {}).await;
-    let (conclusion, kept) = pass.conclude(outcome, &[], (false, None), &tick(ports.environment));
+    let (conclusion, kept) = pass.conclude(outcome, &[], (false, None), &tick(ports.each().environment));
     *tracker = kept;
     conclusion
 }

@@ -2,8 +2,8 @@
 
 use super::coordinator::{Outcome, Step};
 use super::pass::Pass;
-use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Owners};
-use crate::driver::publisher::{Ports, drive};
+use crate::driver::ports::{ControlTable, Environment};
+use crate::driver::publisher::{AllPorts, Ports, drive};
 use crate::driver::{Driver, Gate, Tick, cas};
 use crate::types::phase::Phase;
 use std::task::Poll;
@@ -12,20 +12,13 @@ use std::task::Poll;
 const AT_ONCE: usize = 8;
 
 /// Runs the pass until the coordinator ends it. Dropping the future is as safe as a crash.
-pub(super) async fn run<C, K, D, O, E>(
+pub(super) async fn run(
     pass: &mut Pass,
-    ports: &Ports<'_, C, K, D, O, E>,
+    ports: &impl AllPorts,
     stopping: &impl Fn() -> bool,
     written: &impl Fn(usize, Phase),
-) -> Outcome
-where
-    C: ControlTable,
-    K: Catalog,
-    D: Ddl,
-    O: Owners,
-    E: Environment,
-{
-    let env = ports.environment;
+) -> Outcome {
+    let Ports { control, environment: env, .. } = ports.each();
     let outcome = loop {
         let step = pass.coordinator.next(stopping());
         pass.catch_up();
@@ -36,7 +29,7 @@ where
                     tables.iter().map(|at| pass.tables[*at].intent.key().to_string()).collect();
                 let mut reads = Vec::new();
                 for key in &keys {
-                    reads.push(ports.control.read_all(key));
+                    reads.push(control.read_all(key));
                 }
                 let reads = side_by_side(reads, AT_ONCE).await;
                 tables.iter().zip(&reads).for_each(|(at, read)| pass.read(*at, read, env.now()));
@@ -50,7 +43,7 @@ where
                 let now = env.now();
                 let Some((server, slot)) = pass.begin_write(at, &change, now) else { continue };
                 let next = change.apply(&slot, now);
-                pass.written(at, &change, cas::write(ports.control, &server, Some(&slot), next, now).await);
+                pass.written(at, &change, cas::write(control, &server, Some(&slot), next, now).await);
                 pass.tables[at].freed.into_iter().for_each(|phase| written(at, phase));
                 continue;
             }
@@ -87,19 +80,13 @@ fn drivers<'a>(pass: &'a mut Pass, tables: &[usize]) -> Vec<(usize, &'a mut Driv
 }
 
 /// Runs each driver to its next gate, or to its end.
-async fn drive_all<C, K, D, O, E>(
+async fn drive_all(
     pass: &mut Pass,
     tables: &[usize],
-    ports: &Ports<'_, C, K, D, O, E>,
+    ports: &impl AllPorts,
     stopping: &impl Fn() -> bool,
     written: &impl Fn(usize, Phase),
-) where
-    C: ControlTable,
-    K: Catalog,
-    D: Ddl,
-    O: Owners,
-    E: Environment,
-{
+) {
     let (mut positions, mut runs, mut at_once) = (Vec::new(), Vec::new(), AT_ONCE);
     for (at, driver) in drivers(pass, tables) {
         if driver.gate() == Some(Gate::Checked) {

@@ -68,19 +68,12 @@ async fn read_by_all(
 }
 
 /// Binds one record to the inventory that the control table is bound to, if a `Rebound` verdict could.
-pub async fn follow_record<C, K, D, P, E>(
+pub async fn follow_record<C: ControlTable, K: Catalog, D: Ddl, P: Processes, E: Environment>(
     name: &SlotName,
     bound: &Inventory,
     deadlines: Deadlines,
     ports: &Ports<'_, C, K, D, P, E>,
-) -> (Outcome, Extension)
-where
-    C: ControlTable,
-    K: Catalog,
-    D: Ddl,
-    P: Processes,
-    E: Environment,
-{
+) -> (Outcome, Extension) {
     let memory = &mut Memory::default();
     let afresh = match inspect(name, deadlines, memory, ports).await {
         Ok(Some(found)) => found,

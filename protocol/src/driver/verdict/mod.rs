@@ -92,19 +92,12 @@ pub struct Ports<'a, C, K, D, P, E> {
 ///
 /// # Errors
 /// The same findings, and one for a record that has an extension.
-pub async fn look<C, K, D, P, E>(
+pub async fn look<C: ControlTable, K: Catalog, D: Ddl, P: Processes, E: Environment>(
     name: &SlotName,
     deadlines: Deadlines,
     memory: &mut Memory,
     ports: &Ports<'_, C, K, D, P, E>,
-) -> Result<Option<Afresh>, Finding>
-where
-    C: ControlTable,
-    K: Catalog,
-    D: Ddl,
-    P: Processes,
-    E: Environment,
-{
+) -> Result<Option<Afresh>, Finding> {
     match look_extended(name, deadlines, memory, ports).await? {
         Some((_, extension)) if !extension.is_empty() => {
             Err(malformed(&RecordError::UnknownVersion(SCHEMA_VERSION.into())))
@@ -117,19 +110,12 @@ where
 ///
 /// # Errors
 /// A finding when members disagree, do not answer or are recovering, or the record moved meanwhile.
-pub async fn look_extended<C, K, D, P, E>(
+pub async fn look_extended<C: ControlTable, K: Catalog, D: Ddl, P: Processes, E: Environment>(
     name: &SlotName,
     deadlines: Deadlines,
     memory: &mut Memory,
     ports: &Ports<'_, C, K, D, P, E>,
-) -> Result<Option<(Afresh, Extension)>, Finding>
-where
-    C: ControlTable,
-    K: Catalog,
-    D: Ddl,
-    P: Processes,
-    E: Environment,
-{
+) -> Result<Option<(Afresh, Extension)>, Finding> {
     Ok(inspect(name, deadlines, memory, ports).await?.map(Inspection::split))
 }
 
@@ -189,57 +175,36 @@ async fn inspect(
 }
 
 /// Runs one pass over a verdict.
-pub async fn pass<C, K, D, P, E>(
+pub async fn pass<C: ControlTable, K: Catalog, D: Ddl, P: Processes, E: Environment>(
     name: &SlotName,
     verdict: &Verdict,
     deadlines: Deadlines,
     memory: &mut Memory,
     ports: &Ports<'_, C, K, D, P, E>,
-) -> Outcome
-where
-    C: ControlTable,
-    K: Catalog,
-    D: Ddl,
-    P: Processes,
-    E: Environment,
-{
+) -> Outcome {
     pass_extended(name, verdict, deadlines, memory, ports).await.0
 }
 
 /// The same, with the extension of the slot in [`Outcome::Applied`].
-pub async fn pass_extended<C, K, D, P, E>(
+pub async fn pass_extended<C: ControlTable, K: Catalog, D: Ddl, P: Processes, E: Environment>(
     name: &SlotName,
     verdict: &Verdict,
     deadlines: Deadlines,
     memory: &mut Memory,
     ports: &Ports<'_, C, K, D, P, E>,
-) -> (Outcome, Extension)
-where
-    C: ControlTable,
-    K: Catalog,
-    D: Ddl,
-    P: Processes,
-    E: Environment,
-{
+) -> (Outcome, Extension) {
     pass_after(name, verdict, deadlines, memory, &Waits::default(), ports).await
 }
 
 /// The same, in a process that has served these waits already.
-pub async fn pass_after<C, K, D, P, E>(
+pub async fn pass_after<C: ControlTable, K: Catalog, D: Ddl, P: Processes, E: Environment>(
     name: &SlotName,
     verdict: &Verdict,
     deadlines: Deadlines,
     memory: &mut Memory,
     waits: &Waits,
     ports: &Ports<'_, C, K, D, P, E>,
-) -> (Outcome, Extension)
-where
-    C: ControlTable,
-    K: Catalog,
-    D: Ddl,
-    P: Processes,
-    E: Environment,
-{
+) -> (Outcome, Extension) {
     let begun = ports.environment.now();
     let mut afresh = match inspect(name, deadlines, memory, ports).await {
         Ok(Some(found)) => found,

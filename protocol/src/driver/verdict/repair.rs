@@ -17,20 +17,13 @@ use crate::verdict::repair::{RepairVerdict, held, judge};
 use crate::verdict::{Afresh, Inspection};
 
 /// Like [`super::pass_extended`]. [`Outcome::Applied`] means that the direction is stored, not that the repair is done.
-pub async fn pass_repair<C, K, D, P, E>(
+pub async fn pass_repair<C: ControlTable, K: Catalog, D: Ddl, P: Processes, E: Environment>(
     name: &SlotName,
     verdict: &RepairVerdict,
     deadlines: Deadlines,
     memory: &mut Memory,
     ports: &Ports<'_, C, K, D, P, E>,
-) -> (Outcome, Extension)
-where
-    C: ControlTable,
-    K: Catalog,
-    D: Ddl,
-    P: Processes,
-    E: Environment,
-{
+) -> (Outcome, Extension) {
     let afresh = match inspect(name, deadlines, memory, ports).await {
         Ok(Some(found)) => found,
         Ok(None) => return (no_record(), Extension::default()),

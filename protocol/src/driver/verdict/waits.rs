@@ -59,19 +59,18 @@ pub(super) fn awaited(record: &Record) -> Vec<(CorrelationToken, Option<u64>)> {
 ///
 /// # Errors
 /// [`Outcome::Halted`].
-pub(in crate::driver) async fn clear_fence<C, K, D, P, E>(
-    name: &SlotName,
-    deadlines: Deadlines,
-    waits: &Waits,
-    ports: &Ports<'_, C, K, D, P, E>,
-) -> Result<Option<(Slot, Extension)>, Outcome>
-where
+pub(in crate::driver) async fn clear_fence<
     C: ControlTable,
     K: Catalog,
     D: Ddl,
     P: Processes,
     E: Environment,
-{
+>(
+    name: &SlotName,
+    deadlines: Deadlines,
+    waits: &Waits,
+    ports: &Ports<'_, C, K, D, P, E>,
+) -> Result<Option<(Slot, Extension)>, Outcome> {
     let (mut memory, now) = (Memory::default(), ports.environment.now());
     let Ok(Some(mut afresh)) = inspect(name, deadlines, &mut memory, ports).await else {
         return Ok(None);

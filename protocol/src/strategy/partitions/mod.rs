@@ -23,7 +23,7 @@ use crate::observation::inventory::Member;
 use crate::observation::members::MembersAnswer;
 use crate::observation::partitions::{PartitionAnswer, PartitionAsk, Replica};
 use crate::observation::unread::read_failures;
-use crate::record::{FullRecord, Group, Partial, Stage, VerdictNote};
+use crate::record::{FullRecord, Group, Partial, PartialStep, VerdictNote};
 use crate::sql::parse::TableName;
 use crate::strategy::exchange::classify::{Cause, Classification};
 use crate::strategy::exchange::replica::{MemberState, member_states};
@@ -123,7 +123,7 @@ impl<'a> Replacement<'a> {
     pub(crate) fn names(&self) -> Vec<String> {
         let mut names = self.record.all_names();
         names.extend(self.partial.twin.as_ref().map(|twin| twin.name.clone()));
-        if let Stage::RenamingTwin(next) | Stage::Fencing(next) = &self.partial.stage {
+        if let PartialStep::RenamingTwin(next) | PartialStep::Fencing(next) = &self.partial.stage {
             names.push(next.clone());
         }
         names
@@ -137,7 +137,7 @@ impl<'a> Replacement<'a> {
             _ => None,
         });
         partial.error = failure.or(partial.error);
-        if partial.stage == Stage::Replacing && !self.is_spread() {
+        if partial.stage == PartialStep::Replacing && !self.is_spread() {
             replace::acknowledge(&mut partial, outcomes);
         }
         (partial != *self.partial).then(|| self.write(partial, Vec::new()))
@@ -145,7 +145,7 @@ impl<'a> Replacement<'a> {
 
     /// Whether to end the pass here, so that the status shows how far a long list is.
     pub(crate) fn is_between_batches(&self) -> bool {
-        self.partial.stage == Stage::Idle && self.partial.partitions.len() > BATCH
+        self.partial.stage == PartialStep::Idle && self.partial.partitions.len() > BATCH
     }
 
     /// F: a member is `Pending` while it has the recorded target and source, whatever their partitions hold.
@@ -154,7 +154,7 @@ impl<'a> Replacement<'a> {
         members: &MembersAnswer,
     ) -> (BTreeMap<ServerUuid, MemberState>, Option<Stop>) {
         let mut renamed = members.clone();
-        if let Stage::Fencing(next) = &self.partial.stage {
+        if let PartialStep::Fencing(next) = &self.partial.stage {
             for member in &mut renamed.members {
                 if let Some(source) = member.tables.remove(next).filter(|fact| *fact != TableFact::Absent) {
                     member.tables.insert(self.record.payload.names.candidate.clone(), source);
@@ -187,10 +187,12 @@ impl<'a> Replacement<'a> {
 
     /// T-4: after a rename, the read that shows whether a statement which began before it is still running.
     pub(crate) fn running(&self) -> Option<PartitionAsk> {
-        matches!(self.partial.stage, Stage::CheckingTwin | Stage::Judging(_)).then(|| PartitionAsk {
-            running: Some(format!("{TOKEN_PREFIX}:{}:", self.record.operation)),
-            zones: false,
-            ..PartitionAsk::new(&self.record.payload.names, &self.partial.partitions)
+        matches!(self.partial.stage, PartialStep::CheckingTwin | PartialStep::Judging(_)).then(|| {
+            PartitionAsk {
+                running: Some(format!("{TOKEN_PREFIX}:{}:", self.record.operation)),
+                zones: false,
+                ..PartitionAsk::new(&self.record.payload.names, &self.partial.partitions)
+            }
         })
     }
 
@@ -207,9 +209,9 @@ impl<'a> Replacement<'a> {
     /// The replicas that must catch up before their parts are read.
     pub(crate) fn syncs(&self) -> Vec<SyncAsk> {
         let table = match (&self.partial.stage, &self.partial.twin) {
-            (Stage::CreatingTwin | Stage::Judging(_), _) => self.target(),
-            (Stage::Idle, _) if replace::is_replaced(self.partial) => self.target(),
-            (Stage::CheckingTwin, Some(twin)) => &twin.name,
+            (PartialStep::CreatingTwin | PartialStep::Judging(_), _) => self.target(),
+            (PartialStep::Idle, _) if replace::is_replaced(self.partial) => self.target(),
+            (PartialStep::CheckingTwin, Some(twin)) => &twin.name,
             _ => return Vec::new(),
         };
         let ask = |(server, _)| SyncAsk { server, table: self.table(table), wait_seconds: SYNC_SECONDS };
@@ -239,13 +241,13 @@ impl<'a> Replacement<'a> {
         let mut ask = PartitionAsk::new(&self.record.payload.names, &self.partial.partitions);
         (ask.source, ask.zones) = (self.source().to_owned(), false);
         ask.twin = self.partial.twin.as_ref().filter(|_| !self.partial.reverts).map(|twin| twin.name.clone());
-        if matches!(self.partial.stage, Stage::Replacing | Stage::Judging(_)) {
+        if matches!(self.partial.stage, PartialStep::Replacing | PartialStep::Judging(_)) {
             // `system.zookeeper` reads the default ensemble.
             let readable = self.replicated().filter(|(_, target)| target.zookeeper_name == "default");
             ask.logs = readable.map(|(server, target)| (server, target.zookeeper_path)).collect();
             ask.links = true;
         }
-        if let Stage::Judging(former) = &self.partial.stage {
+        if let PartialStep::Judging(former) = &self.partial.stage {
             ask.former_source = Some(former.clone());
         }
         ask
@@ -259,20 +261,20 @@ impl<'a> Replacement<'a> {
         }
         let needs_twin = self.partial.retain_seconds.is_some() && self.partial.verified_twin().is_none();
         match &self.partial.stage {
-            Stage::Withdrawing(cause) => self.withdraw(members, *cause),
-            Stage::Idle | Stage::CreatingTwin if self.is_hopeless(&groups) => {
+            PartialStep::Withdrawing(cause) => self.withdraw(members, *cause),
+            PartialStep::Idle | PartialStep::CreatingTwin if self.is_hopeless(&groups) => {
                 self.withdraw(members, self.final_error())
             }
-            Stage::Idle if needs_twin && !self.partial.reverts => self.create_twin(members, &groups),
-            Stage::CreatingTwin => self.create_twin(members, &groups),
-            Stage::FillingTwin => self.rename_twin(members, None),
-            Stage::RenamingTwin(next) => self.rename_twin(members, Some(next)),
-            Stage::CheckingTwin => self.verify_twin(members, &groups),
-            Stage::Idle if replace::is_replaced(self.partial) => self.commit(&groups),
-            Stage::Idle => self.replace(members, &groups),
-            Stage::Replacing => Ok(self.settle_or_fence(members, &groups)),
-            Stage::Fencing(next) => self.fence(members, next),
-            Stage::Judging(_) => self.judge(&groups),
+            PartialStep::Idle if needs_twin && !self.partial.reverts => self.create_twin(members, &groups),
+            PartialStep::CreatingTwin => self.create_twin(members, &groups),
+            PartialStep::FillingTwin => self.rename_twin(members, None),
+            PartialStep::RenamingTwin(next) => self.rename_twin(members, Some(next)),
+            PartialStep::CheckingTwin => self.verify_twin(members, &groups),
+            PartialStep::Idle if replace::is_replaced(self.partial) => self.commit(&groups),
+            PartialStep::Idle => self.replace(members, &groups),
+            PartialStep::Replacing => Ok(self.settle_or_fence(members, &groups)),
+            PartialStep::Fencing(next) => self.fence(members, next),
+            PartialStep::Judging(_) => self.judge(&groups),
         }
     }
 

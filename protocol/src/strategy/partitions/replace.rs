@@ -8,7 +8,7 @@ use crate::observation::inventory::Member;
 use crate::observation::members::MembersAnswer;
 use crate::observation::partitions::Replica;
 use crate::observation::queue::{QueueDoubt, Receipt};
-use crate::record::{Group, Mark, Partial, Stage};
+use crate::record::{Group, Mark, Partial, PartialStep};
 use crate::strategy::exchange::classify::{Cause, Classification};
 use crate::types::code::ErrorCode;
 use crate::types::phase::Phase;
@@ -35,10 +35,10 @@ pub(super) fn acknowledge(partial: &mut Partial, outcomes: &[LocalOutcome]) {
         }
     }
     if is_replaced(partial) {
-        partial.stage = Stage::Idle;
+        partial.stage = PartialStep::Idle;
     } else if !outcomes.is_empty() && outcomes.iter().all(|outcome| *outcome == LocalOutcome::Done) {
         // The next batch is no repeat.
-        (partial.stage, partial.repeats, partial.error) = (Stage::Idle, 0, None);
+        (partial.stage, partial.repeats, partial.error) = (PartialStep::Idle, 0, None);
     }
 }
 
@@ -94,7 +94,7 @@ impl Replacement<'_> {
             }
             statements.truncate(1);
         }
-        partial.stage = Stage::Replacing;
+        partial.stage = PartialStep::Replacing;
         Ok(self.write(partial, statements))
     }
 
@@ -129,12 +129,12 @@ impl Replacement<'_> {
             partial.groups[group].marks[at].replaced = question.is_proved();
         }
         if is_replaced(&partial) {
-            return self.write(Partial { stage: Stage::Idle, ..partial }, Vec::new());
+            return self.write(Partial { stage: PartialStep::Idle, ..partial }, Vec::new());
         }
         let names = &self.record.payload.names;
         let next = if partial.reverts { self.fresh_twin() } else { names.fresh_source(self.random) };
         let statements = self.rename(&self.lacking(members, &next), self.source(), &next);
-        self.write(Partial { stage: Stage::Fencing(next), ..partial }, statements)
+        self.write(Partial { stage: PartialStep::Fencing(next), ..partial }, statements)
     }
 
     /// The old name is never used again, so a RENAME that comes twice or late only fails.
@@ -149,8 +149,10 @@ impl Replacement<'_> {
             let partial = self.repeating(unknown(), &what)?;
             return Ok(self.write(partial, self.rename(&lacking, source, next)));
         }
-        let mut write = self
-            .write(Partial { stage: Stage::Judging(source.to_owned()), ..self.partial.clone() }, Vec::new());
+        let mut write = self.write(
+            Partial { stage: PartialStep::Judging(source.to_owned()), ..self.partial.clone() },
+            Vec::new(),
+        );
         let reverting = write.record.extension.partial.as_mut().filter(|partial| partial.reverts);
         match reverting.and_then(|partial| partial.twin.as_mut()) {
             Some(twin) => next.clone_into(&mut twin.name),
@@ -165,7 +167,7 @@ impl Replacement<'_> {
 
     /// No statement can run any more, so what the replicas show is final.
     pub(super) fn judge(&self, groups: &Groups<'_>) -> Result<Write, Stop> {
-        let mut partial = Partial { stage: Stage::Idle, ..self.partial.clone() };
+        let mut partial = Partial { stage: PartialStep::Idle, ..self.partial.clone() };
         for (group, at, question) in self.open_questions(groups) {
             // In doubt, a revert restores the partition.
             let doubt = (self.revert.is_some() && !self.partial.reverts).then_some(true);

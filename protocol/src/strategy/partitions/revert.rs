@@ -3,7 +3,7 @@
 use super::{Groups, Replacement, Stop, Write, identity};
 use crate::observation::inventory::Member;
 use crate::observation::members::MembersAnswer;
-use crate::record::{Mark, Partial, Stage, VerdictNote};
+use crate::record::{Mark, Partial, PartialStep, VerdictNote};
 use crate::strategy::exchange::classify::{Cause, Classification};
 use crate::types::code::ErrorCode;
 use crate::types::phase::Phase;
@@ -33,10 +33,14 @@ impl<'a> Replacement<'a> {
         groups: &Groups<'_>,
     ) -> Option<Result<Write, Stop>> {
         let verdict = self.revert.filter(|_| !self.partial.reverts)?;
-        if matches!(self.partial.stage, Stage::Replacing | Stage::Fencing(_) | Stage::Judging(_)) {
+        if matches!(
+            self.partial.stage,
+            PartialStep::Replacing | PartialStep::Fencing(_) | PartialStep::Judging(_)
+        ) {
             return None;
         }
-        let mut partial = Partial { reverts: true, stage: Stage::Idle, repeats: 0, ..self.partial.clone() };
+        let mut partial =
+            Partial { reverts: true, stage: PartialStep::Idle, repeats: 0, ..self.partial.clone() };
         for (group, (_, replicas)) in partial.groups.iter_mut().zip(groups) {
             if group.marks.iter().any(|mark| mark.replaced)
                 && let Err(stop) = self.has_twin(members, replicas.iter().map(|(member, _)| *member))

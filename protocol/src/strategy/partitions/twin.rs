@@ -9,7 +9,7 @@ use crate::authority::local::{Local, LocalOutcome};
 use crate::observation::inventory::Member;
 use crate::observation::members::MembersAnswer;
 use crate::observation::partitions::unsettled;
-use crate::record::{Partial, Stage, Twin};
+use crate::record::{Partial, PartialStep, Twin};
 use crate::strategy::exchange::classify::Classification;
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
@@ -28,7 +28,7 @@ impl Replacement<'_> {
 
     /// B-4: admission cannot see a missing grant on an engine. If every server has refused the first CREATE for it, nothing was done.
     pub(crate) fn twin_is_denied(&self, outcomes: &[LocalOutcome]) -> Option<Finding> {
-        let first = self.partial.stage == Stage::CreatingTwin && self.partial.repeats == 0;
+        let first = self.partial.stage == PartialStep::CreatingTwin && self.partial.repeats == 0;
         let denied = outcomes.iter().all(|outcome| *outcome == LocalOutcome::Failed(ACCESS_DENIED));
         (first && denied && !outcomes.is_empty()).then(|| {
             let message = format!(
@@ -67,7 +67,7 @@ impl Replacement<'_> {
             }
         };
         let statements = self.on_each(&lacking, create);
-        Ok(self.write(Partial { stage: Stage::CreatingTwin, twin: Some(twin), ..partial }, statements))
+        Ok(self.write(Partial { stage: PartialStep::CreatingTwin, twin: Some(twin), ..partial }, statements))
     }
 
     /// Every replica of the target has just caught up, so any of them has the old rows.
@@ -88,7 +88,7 @@ impl Replacement<'_> {
         if self.is_spread() {
             statements.truncate(1);
         }
-        Ok(self.write(Partial { stage: Stage::FillingTwin, ..partial }, statements))
+        Ok(self.write(Partial { stage: PartialStep::FillingTwin, ..partial }, statements))
     }
 
     pub(super) fn rename_twin(&self, members: &MembersAnswer, next: Option<&String>) -> Result<Write, Stop> {
@@ -99,7 +99,7 @@ impl Replacement<'_> {
             (None, _) => {
                 let twin = Some(Twin { name, ..twin.clone() });
                 return Ok(self.write(
-                    Partial { stage: Stage::CheckingTwin, twin, ..self.partial.clone() },
+                    Partial { stage: PartialStep::CheckingTwin, twin, ..self.partial.clone() },
                     Vec::new(),
                 ));
             }
@@ -110,7 +110,7 @@ impl Replacement<'_> {
             (Some(_), None) => self.partial.clone(),
         };
         let statements = self.rename(&lacking, &twin.name, &name);
-        Ok(self.write(Partial { stage: Stage::RenamingTwin(name), ..partial }, statements))
+        Ok(self.write(Partial { stage: PartialStep::RenamingTwin(name), ..partial }, statements))
     }
 
     /// Every replica of the twin has the rows that the target had, unless merges have removed some from the target too.
@@ -129,14 +129,14 @@ impl Replacement<'_> {
                 };
                 let partial =
                     self.repeating(UNCHANGED, &format!("{} {lacks} on {}", twin.name, self.name_of(member)))?;
-                return Ok(self.write(Partial { stage: Stage::CreatingTwin, ..partial }, Vec::new()));
+                return Ok(self.write(Partial { stage: PartialStep::CreatingTwin, ..partial }, Vec::new()));
             }
         }
         let all = self.record.payload.inventory.members.iter();
         let identities = all.map(|member| identity(members, member, &twin.name).cloned()).collect();
         let twin = Some(Twin { identities, ..twin.clone() });
         Ok(self.write(
-            Partial { stage: Stage::Idle, twin, repeats: 0, error: None, ..self.partial.clone() },
+            Partial { stage: PartialStep::Idle, twin, repeats: 0, error: None, ..self.partial.clone() },
             Vec::new(),
         ))
     }

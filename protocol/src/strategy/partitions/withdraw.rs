@@ -4,7 +4,7 @@ use super::{Groups, Replacement, Stop, Write, identity};
 use crate::authority::local::Local;
 use crate::observation::inventory::Member;
 use crate::observation::members::MembersAnswer;
-use crate::record::{FullRecord, Partial, Stage, Twin};
+use crate::record::{FullRecord, Partial, PartialStep, Twin};
 use crate::strategy::exchange::classify::Classification;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -60,11 +60,11 @@ impl Replacement<'_> {
         let Some((twin, member)) = self.partial.twin.as_ref().zip(holders.first()) else {
             let mut write = self.abandon();
             if let Some(partial) = &mut write.record.extension.partial {
-                (partial.stage, partial.twin, partial.error) = (Stage::Idle, None, cause);
+                (partial.stage, partial.twin, partial.error) = (PartialStep::Idle, None, cause);
             }
             return Ok(write);
         };
-        let stage = Stage::Withdrawing(cause);
+        let stage = PartialStep::Withdrawing(cause);
         let partial = if self.partial.stage == stage {
             let what = format!("{} is not dropped on {}", twin.name, self.name_of(member));
             self.repeating(Classification::FailedUnchanged, &what)?

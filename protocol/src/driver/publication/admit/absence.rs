@@ -10,7 +10,7 @@ use crate::authority::control_table::record_format;
 use crate::authority::read::AuthorityRead;
 use crate::driver::examination::{Answer, Facts};
 use crate::driver::intent::check_size;
-use crate::driver::publication::{Input, Pass, Reply, Tick};
+use crate::driver::publication::{Pass, Tick};
 use crate::record::{Absent, FullRecord, FullSlot};
 use crate::strategy::exchange::replica::MemberState;
 use crate::types::code::ErrorCode;
@@ -31,12 +31,12 @@ pub(crate) struct Excused {
 
 impl Excused {
     /// Takes the absent replicas out of what admission and the last check read.
-    pub(super) fn narrow(&self, facts: &mut Facts, reply: &mut Reply) {
+    pub(super) fn narrow(&self, facts: &mut Facts, answer: &mut Answer) {
         facts.activity.iter_mut().for_each(|activity| self.absence.narrow_activity(activity));
-        match reply {
-            Reply::Input(Input::Members(answer)) => self.absence.narrow_members(answer),
-            Reply::Input(Input::Preflight(answer)) => self.absence.narrow_preflight(answer),
-            Reply::Read(Answer::Contents(_, answer)) => self.absence.narrow_contents(answer),
+        match answer {
+            Answer::Members(members) => self.absence.narrow_members(members),
+            Answer::Preflight(preflight) => self.absence.narrow_preflight(preflight),
+            Answer::Contents(_, contents) => self.absence.narrow_contents(contents),
             _ => {}
         }
     }

@@ -1,7 +1,7 @@
 //! D-1: what the two names are before the slot is taken. The object's status keeps it, so that an exchange that somebody makes
 //! by hand while the object waits is never undone.
 
-use crate::driver::publication::{Call, Pass, Stage, Then};
+use crate::driver::publication::{Pass, PortCall, Stage, Then};
 use crate::observation::generation::TableFact;
 use crate::observation::members::{MemberAnswer, MembersAnswer};
 use crate::types::finding::Finding;
@@ -20,7 +20,7 @@ impl FirstLook {
         }
         let names = &pass.intent.names;
         let ask = pass.ask(vec![names.target.clone(), names.candidate.clone()]);
-        Stage::FirstLook(Self { findings }).asks(Call::Members(ask))
+        Stage::FirstLook(Self { findings }).asks(PortCall::members(ask))
     }
 
     pub(crate) fn resume(self, pass: &mut Pass, answer: &MembersAnswer) -> Then {

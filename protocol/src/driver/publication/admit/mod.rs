@@ -9,9 +9,9 @@ pub(super) mod placement;
 pub(super) mod prepare;
 pub(super) mod upkeep;
 
-use super::{BACKOFF_DOUBLINGS_MAX, End, Held, Input, Pass, Reply, Requeue, Then, Tick};
+use super::{BACKOFF_DOUBLINGS_MAX, End, Held, Pass, PortAnswer, PortCall, Requeue, Stage, Then, Tick};
 use crate::admission::checks::{Audit, waits_for_connection};
-use crate::driver::examination::{Examination, Examined, Facts, Purpose, Stage, admission};
+use crate::driver::examination::{Answer, Examination, Examined, Facts, Purpose, Read, Topic, admission};
 use crate::driver::publication::in_set::guest;
 use crate::driver::publication::observe::torn_reads::Confirming;
 use crate::record::FullSlot;
@@ -50,11 +50,11 @@ pub(crate) struct Admission {
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Admitting {
     slot: Option<FullSlot>,
-    pub(super) facts: Box<Facts>,
+    facts: Box<Facts>,
 }
 
 impl Admitting {
-    pub(crate) fn resume(mut self, pass: &mut Pass, reply: Reply, tick: &Tick) -> Then {
+    pub(crate) fn resume(mut self, pass: &mut Pass, reply: PortAnswer, tick: &Tick) -> Then {
         if add_reply(pass, &mut self.facts, reply) { self.judge(pass, tick) } else { Then::halt() }
     }
 
@@ -68,29 +68,29 @@ impl Admitting {
             if pass.set.is_guest() {
                 return guest::admit(pass, self.slot);
             }
-            return super::Stage::Admitting(self).asks(read);
+            return Stage::Admitting(self).asks(call_for(pass, read));
         }
         let objection = found.against.pop();
-        if let Some((Stage::History, findings)) = objection {
+        if let Some((Topic::History, findings)) = objection {
             return refused_by_history(pass, findings);
         }
         keep(pass, &mut found, objection.as_ref());
-        let Some((stage, findings)) = objection else {
+        let Some((topic, findings)) = objection else {
             return found.admitted.map_or_else(Then::halt, |admitted| Then::Take(self.slot, admitted));
         };
-        match (stage, pass.intent.behind.clone()) {
-            (Stage::Turn, _) if is_held => Then::HoldBack,
-            (Stage::Turn, Some(older)) => pass.hold(Held::Behind(older), tick),
-            (Stage::Turn | Stage::Placement, _) if findings.is_empty() => {
+        match (topic, pass.intent.behind.clone()) {
+            (Topic::Turn, _) if is_held => Then::HoldBack,
+            (Topic::Turn, Some(older)) => pass.hold(Held::Behind(older), tick),
+            (Topic::Turn | Topic::Placement, _) if findings.is_empty() => {
                 placement::fit_candidate(pass, self.slot.as_ref(), tick)
             }
             // Nobody answered this read, but a smaller one may still show what the names are.
-            (Stage::Tables, _) if found.holders.members.is_empty() => {
+            (Topic::Tables, _) if found.holders.members.is_empty() => {
                 FirstLook::before_ending(pass, findings)
             }
-            (Stage::Placement | Stage::Tables | Stage::Age, _) => Confirming::before_ending(findings),
-            (Stage::Checks, _) if found.audit.is_some() => wait_for_checks(pass, findings, tick),
-            (Stage::Rebuild, _) if findings.iter().all(|it| it.severity == Severity::Wait) => {
+            (Topic::Placement | Topic::Tables | Topic::Age, _) => Confirming::before_ending(findings),
+            (Topic::Checks, _) if found.audit.is_some() => wait_for_checks(pass, findings, tick),
+            (Topic::Rebuild, _) if findings.iter().all(|it| it.severity == Severity::Wait) => {
                 pass.memory.trouble_since = None;
                 let pause = pass.memory.backoff(BACKOFF_DOUBLINGS_MAX, &tick.random).max(REBUILD_POLL_MS_MIN);
                 Then::end(End::Waiting, findings, Requeue::AfterMs(pause))
@@ -118,22 +118,37 @@ pub(super) fn examination<'a>(
     }
 }
 
+/// The call for a read of admission or of the last check.
+pub(super) fn call_for(pass: &Pass, read: Read) -> PortCall {
+    match read {
+        // A rebuild deals with the writers itself (Y-6).
+        Read::Members(ask) => PortCall::Members { ask, with_activity: pass.terms.rebuild.is_none() },
+        Read::Database(ask) => PortCall::Database(ask),
+        other => PortCall::Examine(other),
+    }
+}
+
 /// False if no examination can have asked for this reply.
-pub(super) fn add_reply(pass: &Pass, facts: &mut Facts, mut reply: Reply) -> bool {
-    if let Some(excused) = &pass.admission.excused {
-        excused.narrow(facts, &mut reply);
-    }
-    match (reply, &facts.members) {
-        (Reply::Input(Input::Members(members)), None) => facts.members = Some(members),
-        (Reply::Input(Input::Preflight(preflight)), Some(_)) => facts.preflight = Some(preflight),
-        (Reply::Read(answer), _) => facts.add(answer),
+pub(super) fn add_reply(pass: &Pass, facts: &mut Facts, reply: PortAnswer) -> bool {
+    let mut answer = match (reply, &facts.members) {
+        (PortAnswer::Members { members, activity }, None) => {
+            facts.activity = activity;
+            Answer::Members(members)
+        }
+        (PortAnswer::Database(database), _) => Answer::Database(database),
+        (PortAnswer::Examined(Answer::Preflight(_)), None) => return false,
+        (PortAnswer::Examined(answer), _) => answer,
         _ => return false,
+    };
+    if let Some(excused) = &pass.admission.excused {
+        excused.narrow(facts, &mut answer);
     }
+    facts.add(answer);
     true
 }
 
 /// Keeps what the report, a set's coordinator and later passes need.
-fn keep(pass: &mut Pass, found: &mut Examined, objection: Option<&(Stage, Vec<Finding>)>) {
+fn keep(pass: &mut Pass, found: &mut Examined, objection: Option<&(Topic, Vec<Finding>)>) {
     moving::look_under(pass, &found.names.candidate);
     pass.note_versions(&found.holders);
     first_look::note_names(pass, &found.holders);
@@ -181,12 +196,12 @@ fn wait_for_checks(pass: &mut Pass, findings: Vec<Finding>, tick: &Tick) -> Then
 }
 
 /// Whether newer publications of the target wait behind one that a stage has refused. None if the tables were not admitted.
-fn holds_up_others((stage, findings): &(Stage, Vec<Finding>)) -> Option<bool> {
-    match stage {
-        Stage::History | Stage::Replicas | Stage::Database | Stage::Placement | Stage::Tables => None,
+fn holds_up_others((topic, findings): &(Topic, Vec<Finding>)) -> Option<bool> {
+    match topic {
+        Topic::History | Topic::Replicas | Topic::Database | Topic::Placement | Topic::Tables => None,
         // A candidate that has to be loaded again must not hold up a newer one.
-        Stage::Age | Stage::CandidateName | Stage::Partitions | Stage::Distribution => Some(false),
-        Stage::Preflight => Some(!findings.iter().any(|finding| finding.is_about(Rule::P2))),
-        Stage::ControlTable | Stage::Turn | Stage::References | Stage::Checks | Stage::Rebuild => Some(true),
+        Topic::Age | Topic::CandidateName | Topic::Partitions | Topic::Distribution => Some(false),
+        Topic::Preflight => Some(!findings.iter().any(|finding| finding.is_about(Rule::P2))),
+        Topic::ControlTable | Topic::Turn | Topic::References | Topic::Checks | Topic::Rebuild => Some(true),
     }
 }

@@ -6,11 +6,10 @@
 use super::upkeep;
 use crate::admission::retention;
 use crate::authority::control_table::bound_to;
-use crate::driver::examination::{Answer, Read};
 use crate::driver::moves::PlannedMove;
 use crate::driver::publication::dispatch::record_write::Writing;
 use crate::driver::publication::observe::torn_reads::Confirming;
-use crate::driver::publication::{After, Input, Pass, Reply, Report, Stage, Then, Tick};
+use crate::driver::publication::{After, Pass, PortAnswer, PortCall, Report, Stage, Then, Tick};
 use crate::observation::database::{DatabaseAnswer, DatabaseAsk, LogEntries, is_replicated};
 use crate::observation::members::MembersAnswer;
 use crate::record::{Destination, FullSlot, Retained};
@@ -31,19 +30,19 @@ impl Moving {
     pub(super) fn begin(pass: &Pass, over: &FullSlot, generation: Retained, to: Destination) -> Then {
         let planned = PlannedMove { over: over.clone(), generation, to, leftover: false };
         let ask = pass.ask_with_health(planned.names());
-        Stage::Moving(Box::new(Self { planned, members: None })).asks(ask)
+        Stage::Moving(Box::new(Self { planned, members: None })).asks(PortCall::members(ask))
     }
 
-    pub(crate) fn resume(mut self, pass: &mut Pass, reply: Reply, tick: &Tick) -> Then {
+    pub(crate) fn resume(mut self, pass: &mut Pass, reply: PortAnswer, tick: &Tick) -> Then {
         match (&self.members, reply) {
             // A recovering replica seems to lack tables that it has, so its database is judged first (P-6).
-            (None, Reply::Input(Input::Members(answer))) if is_replicated(&answer) => {
+            (None, PortAnswer::Members { members: answer, .. }) if is_replicated(&answer) => {
                 self.members = Some(answer);
                 let ask = DatabaseAsk::new(&pass.intent.names.database, LogEntries::NONE);
-                Stage::Moving(Box::new(self)).asks(Read::Database(ask))
+                Stage::Moving(Box::new(self)).asks(PortCall::Database(ask))
             }
-            (None, Reply::Input(Input::Members(answer))) => self.take(pass, &answer, None, tick),
-            (Some(answer), Reply::Read(Answer::Database(log))) => self.take(pass, answer, Some(&log), tick),
+            (None, PortAnswer::Members { members: answer, .. }) => self.take(pass, &answer, None, tick),
+            (Some(answer), PortAnswer::Database(log)) => self.take(pass, answer, Some(&log), tick),
             _ => Then::halt(),
         }
     }

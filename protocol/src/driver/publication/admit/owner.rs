@@ -2,7 +2,7 @@
 
 use super::{ownership, placement, upkeep};
 use crate::driver::placement::Goal;
-use crate::driver::publication::{Call, Pass, Stage, Then, Tick};
+use crate::driver::publication::{Pass, PortCall, Stage, Then, Tick};
 use crate::record::{FullRecord, FullSlot, Orderer};
 use crate::types::identity::FenceToken;
 use crate::types::limits::SET_STANDSTILL_MS;
@@ -32,7 +32,7 @@ impl AskingOwner {
             let is_gone = needs_no_object(&slot.record) || is_left(&mut pass.retries.foreign, &slot, tick);
             return Self { slot }.resume(pass, Some(is_gone), tick);
         }
-        let ask = Call::OwnerGone(slot.record.payload.owner.clone());
+        let ask = PortCall::OwnerGone(slot.record.payload.owner.clone());
         Stage::AskingOwner(Self { slot }).asks(ask)
     }
 
@@ -44,7 +44,7 @@ impl AskingOwner {
         }
         match placement::candidate_in_transition(&self.slot) {
             Some(candidate) if gone == Some(true) => {
-                placement::begin(&pass.intent, Goal::Candidate(candidate))
+                placement::begin(pass, Goal::Candidate(candidate))
             }
             _ if gone == Some(true) => ownership::may_take(pass, Some(self.slot), None, tick),
             _ => ownership::wait_for_holder(pass, &self.slot),

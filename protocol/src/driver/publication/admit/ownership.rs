@@ -8,7 +8,7 @@ use crate::driver::publication::admit::owner::AskingOwner;
 use crate::driver::publication::in_set::gates;
 use crate::driver::publication::in_set::other_set::OtherSet;
 use crate::driver::publication::repair::why_abandoned;
-use crate::driver::publication::{Call, End, Pass, Requeue, Stage, Then, Tick};
+use crate::driver::publication::{End, Pass, PortCall, Requeue, Stage, Then, Tick};
 use crate::driver::recreated::{Listed, earlier_operation};
 use crate::observation::members::MembersAnswer;
 use crate::record::{Ending, FullSlot};
@@ -64,7 +64,7 @@ fn own_slot(pass: &mut Pass, slot: FullSlot, missing: Option<Finding>, tick: &Ti
         // H-2: asked again by another object with the same invocation: report, and look whether it still holds.
         Phase::Completed => {
             let ask = pass.ask(slot.record.all_names());
-            Stage::LookingBack(LookingBack { slot }).asks(Call::Members(ask))
+            Stage::LookingBack(LookingBack { slot }).asks(PortCall::members(ask))
         }
         Phase::Abandoned => Then::fail(vec![why_abandoned(&slot.record)]),
         Phase::Released => {

@@ -4,10 +4,9 @@
 
 use super::moving;
 use crate::admission::read_failures;
-use crate::driver::intent::Intent;
 use crate::driver::placement::{Goal, Outcome, Request, State};
 use crate::driver::publication::admit::owner::AskingOwner;
-use crate::driver::publication::{End, Input, Next, Pass, Reply, Requeue, Stage, Then, Tick};
+use crate::driver::publication::{End, Pass, PortAnswer, PortCall, Requeue, Stage, Then, Tick};
 use crate::driver::verdict::SlotName;
 use crate::observation::inventory::Member;
 use crate::observation::members::MembersAnswer;
@@ -29,19 +28,19 @@ pub(crate) struct Placed {
 }
 
 /// Hides the members that do not hold the table before a rule sees the reply.
-pub(crate) fn narrow(pass: &mut Pass, plans_move: bool, reply: &mut Reply) {
+pub(crate) fn narrow(pass: &mut Pass, plans_move: bool, reply: &mut PortAnswer) {
     let Some(placement) = pass.extension.placement.as_deref() else { return };
     let moving = pass.seen_slot.as_ref().map(|slot| &slot.record);
     let moving = moving.filter(|record| record.is_move() && !record.phase.is_final());
     match (reply, moving) {
-        (Reply::Input(Input::Members(answer)), _) if plans_move => {
+        (PortAnswer::Members { members: answer, .. }, _) if plans_move => {
             if let Ok(cluster) = pass.inventory(answer) {
                 placement.others_in(&cluster).lend_target(&pass.intent.names.target, answer);
             }
         }
-        (Reply::Input(Input::Members(answer)), Some(record)) => record.narrow(answer),
-        (Reply::Input(Input::Members(answer)), None) => pass.extension.others.narrow(answer),
-        (Reply::Input(Input::Scan(Ok(rows))), None) => {
+        (PortAnswer::Members { members: answer, .. }, Some(record)) => record.narrow(answer),
+        (PortAnswer::Members { members: answer, .. }, None) => pass.extension.others.narrow(answer),
+        (PortAnswer::Scan(Ok(rows)), None) => {
             pass.placed.awaited = pass.extension.others.narrow_queue(rows);
         }
         _ => {}
@@ -59,7 +58,7 @@ pub(super) fn fit_candidate(pass: &mut Pass, slot: Option<&FullSlot>, tick: &Tic
     }
     // A transition names only candidates, so a retained table first gets the rollback's name.
     moving::to_candidate_name(pass, slot)
-        .unwrap_or_else(|| begin(&pass.intent, Goal::Candidate(pass.intent.names.candidate.clone())))
+        .unwrap_or_else(|| begin(pass, Goal::Candidate(pass.intent.names.candidate.clone())))
 }
 
 /// Goes on with a candidate's transition that holds the record. There may be no TablePlacement to do that.
@@ -68,7 +67,7 @@ pub(super) fn continue_transition(pass: &mut Pass, slot: &FullSlot, tick: &Tick)
     let owner = &slot.record.payload.owner;
     if owner.uid == pass.intent.owner.uid {
         let stops = pass.gives_up() || pass.intent.denied.is_some();
-        return Some(begin(&pass.intent, if stops { Goal::End } else { Goal::Candidate(candidate) }));
+        return Some(begin(pass, if stops { Goal::End } else { Goal::Candidate(candidate) }));
     }
     (!pass.gives_up()).then(|| AskingOwner::begin(pass, slot.clone(), tick))
 }
@@ -77,7 +76,8 @@ pub(super) fn candidate_in_transition(slot: &FullSlot) -> Option<String> {
     slot.record.open_transition()?.candidate.clone()
 }
 
-pub(super) fn begin(intent: &Intent, goal: Goal) -> Then {
+pub(super) fn begin(pass: &Pass, goal: Goal) -> Then {
+    let intent = &pass.intent;
     let slot = SlotName {
         root: intent.root,
         cluster: intent.names.cluster.clone(),
@@ -85,7 +85,8 @@ pub(super) fn begin(intent: &Intent, goal: Goal) -> Then {
         target: intent.names.target.clone(),
         declared_internal_replication: intent.declared_internal_replication,
     };
-    Stage::Placing.asks(Next::Place(Box::new(Request::new(slot, intent.owner.clone(), goal))))
+    let request = Request::new(slot, intent.owner.clone(), goal);
+    Stage::Placing.asks(PortCall::Place(Box::new(request), pass.retries.placing.clone()))
 }
 
 /// When the transition has ended, the pass starts over.

@@ -9,7 +9,7 @@ use crate::driver::intent::release;
 use crate::driver::publication::dispatch::queue_check::QueueCheck;
 use crate::driver::publication::dispatch::record_write::Writing;
 use crate::driver::publication::in_set::gates;
-use crate::driver::publication::{After, Call, End, Pass, Requeue, Stage, Then, Tick};
+use crate::driver::publication::{After, End, Pass, PortCall, Requeue, Stage, Then, Tick};
 use crate::record::FullSlot;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -68,7 +68,7 @@ pub(crate) fn prepared(pass: &mut Pass, slot: FullSlot, tick: &Tick) -> Then {
     if pass.intent.witnessed == Some((pass.intent.root, slot.version)) {
         return QueueCheck::begin(pass, slot, None);
     }
-    let show = Call::Witness(pass.intent.root, slot.version);
+    let show = PortCall::Witness(pass.intent.root, slot.version);
     Stage::Witnessing(Witnessing { slot }).asks(show)
 }
 

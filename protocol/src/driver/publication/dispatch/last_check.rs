@@ -3,8 +3,8 @@
 use crate::authority::control_table::bound_to;
 use crate::authority::read::AuthorityRead;
 use crate::driver::examination::{Facts, Objection, last_check};
-use crate::driver::publication::admit::{absence, add_reply, examination};
-use crate::driver::publication::{After, Input, Pass, Reply, Stage, Then, Tick};
+use crate::driver::publication::admit::{absence, add_reply, call_for, examination};
+use crate::driver::publication::{After, Pass, PortAnswer, Stage, Then, Tick};
 use crate::record::FullSlot;
 use crate::strategy;
 use crate::types::code::ErrorCode;
@@ -19,7 +19,7 @@ pub(crate) enum LastCheck {
 }
 
 impl LastCheck {
-    pub(crate) fn resume(self, pass: &mut Pass, reply: Reply, tick: &Tick) -> Then {
+    pub(crate) fn resume(self, pass: &mut Pass, reply: PortAnswer, tick: &Tick) -> Then {
         match (self, reply) {
             (Self::Tables { slot, mut facts }, reply) => {
                 if add_reply(pass, &mut facts, reply) {
@@ -28,7 +28,7 @@ impl LastCheck {
                     Then::halt()
                 }
             }
-            (Self::Record { slot }, Reply::Input(Input::Slot(read))) => dispatch(pass, slot, &read, tick),
+            (Self::Record { slot }, PortAnswer::Record(read)) => dispatch(pass, slot, &read, tick),
             _ => Then::halt(),
         }
     }
@@ -42,7 +42,9 @@ impl LastCheck {
         pass.note_writers(writers);
         match result {
             Ok(()) => Then::ReadRecord(Stage::LastCheck(Self::Record { slot })),
-            Err(Objection::Needs(read)) => Stage::LastCheck(Self::Tables { slot, facts }).asks(read),
+            Err(Objection::Needs(read)) => {
+                Stage::LastCheck(Self::Tables { slot, facts }).asks(call_for(pass, read))
+            }
             Err(Objection::Unreadable(finding)) => finding.into(),
             Err(Objection::Changed(finding)) => Then::Release(slot, Some(finding)),
             Err(Objection::ResultsOutdated(finding)) => {

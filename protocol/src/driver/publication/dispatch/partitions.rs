@@ -2,9 +2,8 @@
 
 use crate::authority::Write;
 use crate::authority::local::LocalOutcome;
-use crate::driver::examination::{Answer, Read};
 use crate::driver::publication::in_set::gates::InSet;
-use crate::driver::publication::{After, End, Input, Next, Pass, Reply, Stage, Then, Tick};
+use crate::driver::publication::{After, End, Pass, PortAnswer, PortCall, Stage, Then, Tick};
 use crate::observation::members::MembersAnswer;
 use crate::record::FullSlot;
 use crate::strategy::exchange::classify::Classification;
@@ -38,18 +37,18 @@ impl Replacing {
         pass.remember(slot, tick);
         pass.seen_slot = Some(slot.clone());
         let look = Self { slot: slot.clone(), awaits: Awaited::Members, members: MembersAnswer::default() };
-        Some(Stage::Replacing(look).asks(ask))
+        Some(Stage::Replacing(look).asks(PortCall::members(ask)))
     }
 
-    pub(crate) fn resume(self, pass: &mut Pass, reply: Reply, tick: &Tick) -> Then {
+    pub(crate) fn resume(self, pass: &mut Pass, reply: PortAnswer, tick: &Tick) -> Then {
         self.advance(pass, reply, tick).unwrap_or_else(|stop| stopped(pass, stop, tick))
     }
 
-    fn advance(mut self, pass: &mut Pass, reply: Reply, tick: &Tick) -> Result<Then, Stop> {
+    fn advance(mut self, pass: &mut Pass, reply: PortAnswer, tick: &Tick) -> Result<Then, Stop> {
         let slot = &self.slot;
         let Some(replacement) = replacement(&pass.set, slot, tick) else { return Ok(Then::halt()) };
         let (awaits, call) = match (self.awaits, reply) {
-            (Awaited::Members, Reply::Input(Input::Members(members))) => {
+            (Awaited::Members, PortAnswer::Members { members, .. }) => {
                 let (states, stop) = replacement.states(&members);
                 let report = &mut pass.report;
                 report.evidence =
@@ -63,19 +62,19 @@ impl Replacing {
                 stop.map_or(Ok(()), Err)?;
                 self.members = members;
                 match replacement.running() {
-                    Some(ask) => (Awaited::RunningStatements, Read::Partitions(ask).into()),
-                    None => (Awaited::Sync, Next::Sync(replacement.syncs())),
+                    Some(ask) => (Awaited::RunningStatements, PortCall::Partitions(ask)),
+                    None => (Awaited::Sync, PortCall::Sync(replacement.syncs())),
                 }
             }
-            (Awaited::RunningStatements, Reply::Read(Answer::Partitions(answer))) => {
+            (Awaited::RunningStatements, PortAnswer::Partitions(answer)) => {
                 replacement.is_quiet(&answer)?;
-                (Awaited::Sync, Next::Sync(replacement.syncs()))
+                (Awaited::Sync, PortCall::Sync(replacement.syncs()))
             }
-            (Awaited::Sync, Reply::Synced(outcomes)) => {
+            (Awaited::Sync, PortAnswer::Synced(outcomes)) => {
                 replacement.is_synced(&outcomes)?;
-                (Awaited::Parts, Read::Partitions(replacement.ask()).into())
+                (Awaited::Parts, PortCall::Partitions(replacement.ask()))
             }
-            (Awaited::Parts, Reply::Read(Answer::Partitions(answer))) => {
+            (Awaited::Parts, PortAnswer::Partitions(answer)) => {
                 let write = replacement.decide(&self.members, &answer)?;
                 return Ok(store(pass, slot, write, tick));
             }

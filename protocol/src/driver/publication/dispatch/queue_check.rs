@@ -1,9 +1,8 @@
 //! N-7: nothing is dispatched while the DDL queue cannot be read, because only the queue can prove what a statement did.
 
-use crate::driver::examination::Answer;
 use crate::driver::publication::dispatch::last_check::LastCheck;
 use crate::driver::publication::observe::database::queue_rows;
-use crate::driver::publication::{After, Call, Pass, Reply, Stage, Then, Tick};
+use crate::driver::publication::{After, Pass, PortAnswer, Stage, Then, Tick};
 use crate::observation::database::DatabaseAnswer;
 use crate::observation::failure::ReadFailure;
 use crate::observation::queue::{QueueDoubt, QueueView};
@@ -30,8 +29,7 @@ impl QueueCheck {
     pub(crate) fn begin(pass: &Pass, slot: FullSlot, cleanup: Option<Box<FullRecord>>) -> Then {
         // Epochs start at 1, so no statement has this token.
         let unused = CorrelationToken::draw(pass.intent.operation, Action::Publish, 0, &Random([0; 32]));
-        Stage::QueueCheck(Self { slot, cleanup })
-            .asks(Call::Scan(pass.intent.names.cluster.clone(), vec![unused]))
+        Stage::QueueCheck(Self { slot, cleanup }).asks(pass.scan(vec![unused]))
     }
 
     /// A scan costs thousands of Keeper requests, so it is not repeated if this observation has made one.
@@ -45,8 +43,8 @@ impl QueueCheck {
         Self::begin(pass, slot, Some(Box::new(next)))
     }
 
-    pub(crate) fn resume(self, pass: &mut Pass, reply: Reply, tick: &Tick) -> Then {
-        if let Reply::Read(Answer::Database(answer)) = &reply
+    pub(crate) fn resume(self, pass: &mut Pass, reply: PortAnswer, tick: &Tick) -> Then {
+        if let PortAnswer::Database(answer) = &reply
             && let Some(then) = self.against_log(pass, answer)
         {
             return then;

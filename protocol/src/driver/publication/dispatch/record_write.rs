@@ -8,7 +8,7 @@ use crate::driver::publication::in_set::gates;
 use crate::driver::publication::in_set::other_set::OtherSet;
 use crate::driver::publication::outcome::requeue::cleanup_pause;
 use crate::driver::publication::repair::why_abandoned;
-use crate::driver::publication::{Call, End, Input, Pass, Stage, Then, Tick};
+use crate::driver::publication::{End, Pass, PortAnswer, PortCall, Stage, Then, Tick};
 use crate::receipt::Look;
 use crate::record::FullSlot;
 use crate::sql::parse::Statement;
@@ -109,12 +109,12 @@ impl Writing {
     ) -> Then {
         let Some(server) = pass.server.clone() else { return Then::halt() };
         let (cas, mutation) = PendingCas::new(from, write, statement, server.clone(), tick.now);
-        Stage::Writing(Self { cas, after, is_acknowledged: false }).asks(Call::Mutate(server, mutation))
+        Stage::Writing(Self { cas, after, is_acknowledged: false }).asks(PortCall::Mutate(server, mutation))
     }
 
-    pub(crate) fn resume(self, pass: &mut Pass, input: Input, tick: &Tick) -> Then {
-        let result = match input {
-            Input::Mutated(answer) if !self.is_acknowledged => {
+    pub(crate) fn resume(self, pass: &mut Pass, reply: PortAnswer, tick: &Tick) -> Then {
+        let result = match reply {
+            PortAnswer::Mutated(answer) if !self.is_acknowledged => {
                 let Err(why) = answer.acknowledged() else { return self.read_back() };
                 if self.after == After::Prepared && why == Unverified::Unknown {
                     let over = pass.seen_slot.as_ref().map(|slot| slot.version);
@@ -122,7 +122,7 @@ impl Writing {
                 }
                 Err(why)
             }
-            Input::Exact(read) if self.is_acknowledged => self.cas.verify(read),
+            PortAnswer::Exact(read) if self.is_acknowledged => self.cas.verify(read),
             _ => return Then::halt(),
         };
         match (self.after, result) {
@@ -135,7 +135,7 @@ impl Writing {
 
     fn read_back(self) -> Then {
         let (server, key) = self.cas.exact_read();
-        Stage::Writing(Self { is_acknowledged: true, ..self }).asks(Call::ReadExact(server, key))
+        Stage::Writing(Self { is_acknowledged: true, ..self }).asks(PortCall::ReadExact(server, key))
     }
 }
 

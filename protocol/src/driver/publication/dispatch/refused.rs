@@ -7,7 +7,9 @@ use crate::driver::intent::release;
 use crate::driver::publication::dispatch::queue_check::{dispatch_cleanup, queue_unreadable};
 use crate::driver::publication::observe::database::queue_rows;
 use crate::driver::publication::outcome::requeue::is_about_the_way;
-use crate::driver::publication::{After, Call, End, Pass, Reply, Requeue, Retries, Stage, Then, Tick};
+use crate::driver::publication::{
+    After, End, Pass, PortAnswer, PortCall, Requeue, Retries, Stage, Then, Tick,
+};
 use crate::observation::queue::{QueueDoubt, QueueView};
 use crate::record::{FullRecord, FullSlot};
 use crate::strategy;
@@ -31,7 +33,8 @@ pub(crate) struct RefusalCheck {
 impl RefusalCheck {
     pub(crate) fn begin(pass: &mut Pass, slot: FullSlot, next: FullRecord) -> Then {
         let Some((refusal, _)) = &pass.retries.refused else { return Then::halt() };
-        let tokens = vec![refusal.token.clone()];
+        // Keeper shows a session its own writes, so only the initiator is sure to see an entry that it created.
+        let (tokens, server) = (vec![refusal.token.clone()], Some(refusal.server.clone()));
         if next.phase == Phase::Released {
             // The outcome is about to be known: status and receipt must not call it unknown.
             pass.report.class = None;
@@ -40,11 +43,11 @@ impl RefusalCheck {
         } else if pass.dispatched > 0 {
             return pass.retries.pause_after_refusal(None);
         }
-        let scan = Call::Scan(pass.intent.names.cluster.clone(), tokens);
+        let scan = PortCall::Scan { cluster: pass.intent.names.cluster.clone(), tokens, server };
         Stage::RefusalCheck(Self { slot, next: Box::new(next) }).asks(scan)
     }
 
-    pub(crate) fn resume(self, pass: &mut Pass, reply: Reply, tick: &Tick) -> Then {
+    pub(crate) fn resume(self, pass: &mut Pass, reply: PortAnswer, tick: &Tick) -> Then {
         let Self { slot, next } = self;
         let Some(rows) = queue_rows(&slot.record, reply) else { return Then::halt() };
         match rows {

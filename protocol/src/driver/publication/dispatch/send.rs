@@ -7,7 +7,7 @@ use crate::authority::refusal::Refusal;
 use crate::driver::intent::release;
 use crate::driver::ports::{Order, SendOutcome};
 use crate::driver::publication::observe::Observing;
-use crate::driver::publication::{After, Call, Input, Next, Pass, Reply, Retries, Stage, Then, Tick};
+use crate::driver::publication::{After, Pass, PortAnswer, PortCall, Retries, Stage, Then, Tick};
 use crate::record::FullSlot;
 
 /// Waits for the answer to a queued statement, or to statements for single servers.
@@ -21,14 +21,14 @@ impl Sending {
     pub(super) fn queued(pass: &mut Pass, slot: FullSlot, permit: DispatchPermit) -> Then {
         let order = Order { statement: permit.statement().clone() };
         pass.dispatched += 1;
-        Stage::Sending(Self { slot, is_local: false }).asks(Call::Send(permit, order))
+        Stage::Sending(Self { slot, is_local: false }).asks(PortCall::Send(permit, order))
     }
 
     pub(super) fn local(slot: FullSlot, permits: Vec<LocalPermit>) -> Then {
-        Stage::Sending(Self { slot, is_local: true }).asks(Next::SendLocal(permits))
+        Stage::Sending(Self { slot, is_local: true }).asks(PortCall::SendLocal(permits))
     }
 
-    pub(crate) fn note_refusal(&self, retries: &mut Retries, refusal: Option<Refusal>) {
+    fn note_refusal(&self, retries: &mut Retries, refusal: Option<Refusal>) {
         retries.refusals = if refusal.is_some() { retries.refusals.saturating_add(1) } else { 0 };
         retries.refused = refusal.map(|refusal| {
             let finding = refusal.finding(&self.slot.record);
@@ -36,10 +36,13 @@ impl Sending {
         });
     }
 
-    pub(crate) fn resume(self, pass: &mut Pass, reply: Reply, tick: &Tick) -> Then {
+    pub(crate) fn resume(self, pass: &mut Pass, reply: PortAnswer, tick: &Tick) -> Then {
         match reply {
-            Reply::Input(Input::Sent(outcome)) if !self.is_local => sent(self.slot, outcome, tick),
-            Reply::SentLocal(outcomes)
+            PortAnswer::Sent { outcome, refusal } if !self.is_local => {
+                self.note_refusal(&mut pass.retries, refusal);
+                sent(self.slot, outcome, tick)
+            }
+            PortAnswer::SentLocal(outcomes)
                 if self.is_local && !outcomes.contains(&LocalOutcome::OneShotViolation) =>
             {
                 pass.retries.note_repair_answers(&outcomes);

@@ -1,6 +1,6 @@
 //! S: a driver's part in a set. It stops at each gate until the set's coordinator opens it.
 //!
-//! A stopped driver ends its run like a finished one, and [`Driver::gate`] tells the two apart. The next [`crate::driver::publication::Input::Begin`]
+//! A stopped driver ends its run like a finished one, and [`Driver::gate`] tells the two apart. The next `PortAnswer::Begin`
 //! continues it.
 
 use crate::admission::Admitted;
@@ -11,7 +11,7 @@ use crate::driver::publication::dispatch::record_write::{Update, Writing};
 use crate::driver::publication::in_set::other_set::OtherSet;
 use crate::driver::publication::observe::torn_reads::Confirming;
 use crate::driver::publication::{
-    After, BACKOFF_DOUBLINGS_MAX, Call, Driver, End, Pass, Report, Requeue, Stage, Then, Tick,
+    After, BACKOFF_DOUBLINGS_MAX, Driver, End, Pass, PortCall, Report, Requeue, Stage, Then, Tick,
 };
 use crate::record::{Direction, FullRecord, FullSlot, Membership, Orderer, SetEnding, VerdictNote};
 use crate::sql::parse::TableName;
@@ -151,7 +151,7 @@ enum Pending {
 impl Stopped {
     fn at(gate: Gate, pending: Pending) -> Then {
         let report = Report::of_nothing(End::Waiting, vec![]);
-        Stage::Stopped(Box::new(Self { gate, pending })).asks(Call::Finish(Box::new(report)))
+        Stage::Stopped(Box::new(Self { gate, pending })).asks(PortCall::Finish(Box::new(report)))
     }
 
     pub(crate) fn resume(self, set: &InSet, tick: &Tick) -> Then {

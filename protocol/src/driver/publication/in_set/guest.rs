@@ -3,7 +3,7 @@
 use crate::admission::references::Assessment;
 use crate::admission::{Admitted, Bound};
 use crate::authority::control_table::bound_to;
-use crate::driver::publication::{Call, Pass, Stage, Then};
+use crate::driver::publication::{Pass, PortCall, Stage, Then};
 use crate::observation::generation::GenerationIdentity;
 use crate::observation::inventory::{Inventory, Member};
 use crate::observation::members::MembersAnswer;
@@ -15,7 +15,8 @@ use crate::types::rule::Rule;
 /// The record is free. It goes on binding the table that it binds now, so that the drift watch sees no change.
 pub(crate) fn admit(pass: &mut Pass, slot: Option<FullSlot>) -> Then {
     let Some(FullSlot { record, .. }) = &slot else {
-        return Stage::AdmittingGuest.asks(Call::Members(pass.ask(vec![pass.intent.names.target.clone()])));
+        return Stage::AdmittingGuest
+            .asks(PortCall::members(pass.ask(vec![pass.intent.names.target.clone()])));
     };
     let replaced = record.phase == Phase::Completed || record.is_move();
     let live = |tables: MemberTables| tables.predecessor.filter(|_| !replaced).unwrap_or(tables.desired);

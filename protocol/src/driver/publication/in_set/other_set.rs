@@ -5,7 +5,7 @@ use crate::driver::intent::Intent;
 use crate::driver::publication::admit::ownership;
 use crate::driver::publication::dispatch::record_write::Writing;
 use crate::driver::publication::{
-    After, Call, End, Input, Pass, Requeue, Retries, Stage, Then, Tick, record_read,
+    After, End, Pass, PortAnswer, PortCall, Requeue, Retries, Stage, Then, Tick, record_read,
 };
 use crate::driver::set::standing::{Change, Clearing, Standing, View, clearing, standing};
 use crate::record::FullSlot;
@@ -54,20 +54,20 @@ impl OtherSet {
         };
         let TableName { database, table } = &first.target;
         let key = target_key(pass.intent.root, &pass.intent.names.cluster, database, table);
-        Stage::OtherSet(Self::ReadingFirst(slot)).asks(Call::ReadSlot(key.to_string()))
+        Stage::OtherSet(Self::ReadingFirst(slot)).asks(PortCall::ReadRecord(key.to_string()))
     }
 
-    pub(crate) fn resume(self, pass: &mut Pass, input: Input, tick: &Tick) -> Then {
-        match (self, input) {
-            (Self::ReadingFirst(slot), Input::Slot(read)) => {
+    pub(crate) fn resume(self, pass: &mut Pass, reply: PortAnswer, tick: &Tick) -> Then {
+        match (self, reply) {
+            (Self::ReadingFirst(slot), PortAnswer::Record(read)) => {
                 let reader = Intent { witnessed: None, ..pass.intent.clone() };
                 match record_read::judge(&reader, &read, 0) {
                     Ok(found) => judge_set(pass, slot, found.slot.as_ref(), tick),
                     Err(_) => wait(pass, &slot),
                 }
             }
-            (Self::AskingOwner(slot), Input::OwnerGone(Some(false))) => wait(pass, &slot),
-            (Self::AskingOwner(_), Input::OwnerGone(_)) => gates::leave_to_set(pass),
+            (Self::AskingOwner(slot), PortAnswer::OwnerGone(Some(false))) => wait(pass, &slot),
+            (Self::AskingOwner(_), PortAnswer::OwnerGone(_)) => gates::leave_to_set(pass),
             _ => Then::halt(),
         }
     }
@@ -120,7 +120,7 @@ fn carry_set(pass: &mut Pass, slot: FullSlot, tick: &Tick) -> Then {
     if slot.record.is_guest() || payload.owner.kube_uid != pass.intent.owner.kube_uid {
         return gates::leave_to_set(pass);
     }
-    let ask = Call::OwnerGone(payload.owner.clone());
+    let ask = PortCall::OwnerGone(payload.owner.clone());
     Stage::OtherSet(OtherSet::AskingOwner(slot)).asks(ask)
 }
 

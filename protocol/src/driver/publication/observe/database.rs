@@ -1,8 +1,7 @@
 //! P-6: a publication in a `Replicated` database. The driver takes the same steps, and reads that database's log wherever it
 //! would read the DDL queue.
 
-use crate::driver::examination::{Answer, Read};
-use crate::driver::publication::{Call, Input, Next, Pass, Reply};
+use crate::driver::publication::{Pass, PortAnswer, PortCall};
 use crate::observation::database::LogEntries;
 use crate::observation::failure::ReadFailure;
 use crate::observation::queue::{QueueDoubt, QueueRow, QueueView};
@@ -10,26 +9,25 @@ use crate::record::Record;
 use crate::strategy::decision::Evidence;
 use crate::strategy::exchange::replica::{Drift, MemberState};
 use crate::types::finding::Finding;
-use crate::types::identity::ServerUuid;
 
 /// Turns a read of the DDL queue into a read of the log, if the record says that its database has one.
-pub(crate) fn through_log(pass: &Pass, next: Next, server: Option<&ServerUuid>) -> Next {
-    let Some(database) = &pass.extension.database else { return next };
-    let entries = match next {
-        Next::Call(Call::Scan(_, tokens)) => LogEntries::WithTokens(tokens),
-        Next::Call(Call::Backlog(_)) => LogEntries::Unfinished,
+pub(crate) fn through_log(pass: &Pass, call: PortCall) -> PortCall {
+    let Some(database) = &pass.extension.database else { return call };
+    let (entries, server) = match call {
+        PortCall::Scan { tokens, server, .. } => (LogEntries::WithTokens(tokens), server),
+        PortCall::Backlog(_) => (LogEntries::Unfinished, None),
         other => return other,
     };
     let mut ask = database.ask(&pass.intent.names.database, entries);
-    ask.server = server.cloned();
-    Read::Database(ask).into()
+    ask.server = server;
+    PortCall::Database(ask)
 }
 
 /// The result of a scan, from the DDL queue or from the log. None for any other reply.
-pub(crate) fn queue_rows(record: &Record, reply: Reply) -> Option<Result<Vec<QueueRow>, ReadFailure>> {
+pub(crate) fn queue_rows(record: &Record, reply: PortAnswer) -> Option<Result<Vec<QueueRow>, ReadFailure>> {
     match reply {
-        Reply::Input(Input::Scan(rows)) => Some(rows),
-        Reply::Read(Answer::Database(answer)) => Some(answer.rows(&record.payload.inventory)),
+        PortAnswer::Scan(rows) => Some(rows),
+        PortAnswer::Database(answer) => Some(answer.rows(&record.payload.inventory)),
         _ => None,
     }
 }

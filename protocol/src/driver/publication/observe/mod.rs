@@ -6,11 +6,10 @@ pub(super) mod overdue;
 pub(super) mod torn_reads;
 
 use super::{
-    After, BACKOFF_DOUBLINGS_MAX, Call, DISPATCHES_PER_PASS_MAX, End, Ending, Input, Memory,
-    OBSERVATIONS_PER_PASS_MAX, POLL_DOUBLINGS_MAX, POLLS_OFTEN_MAX, Pass, Reply, Requeue, Stage, Then, Tick,
+    After, BACKOFF_DOUBLINGS_MAX, DISPATCHES_PER_PASS_MAX, End, Ending, Memory, OBSERVATIONS_PER_PASS_MAX,
+    POLL_DOUBLINGS_MAX, POLLS_OFTEN_MAX, Pass, PortAnswer, PortCall, Requeue, Stage, Then, Tick,
 };
 use crate::authority::read::AuthorityRead;
-use crate::driver::examination::Answer;
 use crate::driver::publication::admit::{absence, moving};
 use crate::driver::publication::dispatch::partitions::Replacing;
 use crate::driver::publication::dispatch::queue_check::QueueCheck;
@@ -91,22 +90,22 @@ impl Observing {
             pass.observed.queue_evidence = Some(evidence::queue_digest(Some(&[])));
             return Self::read_members(pass, slot, BTreeMap::new());
         }
-        Stage::Observing(Self::Queue { slot }).asks(Call::Scan(pass.intent.names.cluster.clone(), tokens))
+        Stage::Observing(Self::Queue { slot }).asks(pass.scan(tokens))
     }
 
-    pub(super) fn resume(self, pass: &mut Pass, reply: Reply, tick: &Tick) -> Then {
+    pub(super) fn resume(self, pass: &mut Pass, reply: PortAnswer, tick: &Tick) -> Then {
         match (self, reply) {
-            (Self::Rereading, Reply::Input(Input::Slot(read))) => match pass.judge(&read, tick) {
+            (Self::Rereading, PortAnswer::Record(read)) => match pass.judge(&read, tick) {
                 Ok(found) => {
                     found.slot.filter(|it| follows(pass, it)).map_or_else(Then::again, Then::Observe)
                 }
                 Err(finding) => finding.into(),
             },
             (Self::Queue { slot }, reply) => Self::queue_read(pass, slot, reply),
-            (Self::Members { slot, queues }, Reply::Input(Input::Members(members))) => {
+            (Self::Members { slot, queues }, PortAnswer::Members { members, .. }) => {
                 Then::ReadRecord(Stage::Observing(Self::Record { slot, queues, members }))
             }
-            (Self::Record { slot, queues, members }, Reply::Input(Input::Slot(read))) => {
+            (Self::Record { slot, queues, members }, PortAnswer::Record(read)) => {
                 match pass.judge(&read, tick).map(|found| found.slot) {
                     Ok(Some(again)) if again == slot => decide(pass, slot, queues, &members, &read, tick),
                     // The answers may be about either version of the record, so they are discarded.
@@ -122,8 +121,8 @@ impl Observing {
         }
     }
 
-    fn queue_read(pass: &mut Pass, slot: FullSlot, reply: Reply) -> Then {
-        if let Reply::Read(Answer::Database(answer)) = &reply {
+    fn queue_read(pass: &mut Pass, slot: FullSlot, reply: PortAnswer) -> Then {
+        if let PortAnswer::Database(answer) = &reply {
             pass.observed.database = Some(Box::new(answer.clone()));
         }
         let Some(rows) = queue_rows(&slot.record, reply) else { return Then::halt() };
@@ -139,7 +138,7 @@ impl Observing {
 
     fn read_members(pass: &Pass, slot: FullSlot, queues: Queues) -> Then {
         let ask = pass.ask_with_health(slot.record.table_names());
-        Stage::Observing(Self::Members { slot, queues }).asks(ask)
+        Stage::Observing(Self::Members { slot, queues }).asks(PortCall::States(ask))
     }
 }
 

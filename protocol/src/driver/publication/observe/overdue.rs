@@ -2,8 +2,7 @@
 
 use crate::authority::read::AuthorityRead;
 use crate::driver::diagnose::{self, StuckCause};
-use crate::driver::examination::Answer;
-use crate::driver::publication::{Call, Ending, Input, Pass, Reply, Stage, Then};
+use crate::driver::publication::{Ending, Pass, PortAnswer, PortCall, Stage, Then};
 use crate::observation::inventory::Inventory;
 use crate::observation::members::MembersAnswer;
 use crate::record::FullRecord;
@@ -48,14 +47,14 @@ impl Diagnosing {
             signs: diagnose::signs(&inventory, answer, read),
             inventory,
         };
-        Stage::Diagnosing(diagnosing).asks(Call::Backlog(pass.intent.names.cluster.clone()))
+        Stage::Diagnosing(diagnosing).asks(PortCall::Backlog(pass.intent.names.cluster.clone()))
     }
 
-    pub(crate) fn resume(self, pass: &mut Pass, reply: Reply) -> Then {
+    pub(crate) fn resume(self, pass: &mut Pass, reply: PortAnswer) -> Then {
         let Self { ending, inventory, entry, unfinished, signs } = self;
         let backlog = match reply {
-            Reply::Input(Input::Backlog(rows)) => rows.ok(),
-            Reply::Read(Answer::Database(answer)) => answer.backlog_for(&entry, &inventory).ok(),
+            PortAnswer::Backlog(rows) => rows.ok(),
+            PortAnswer::Database(answer) => answer.backlog_for(&entry, &inventory).ok(),
             _ => return Then::halt(),
         };
         pass.report.stuck = diagnose::diagnose(&inventory, &entry, &unfinished, &signs, backlog.as_deref());

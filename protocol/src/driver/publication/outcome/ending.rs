@@ -3,7 +3,7 @@
 use crate::driver::publication::admit::moving;
 use crate::driver::publication::repair::repairs;
 use crate::driver::publication::{
-    BACKOFF_DOUBLINGS_MAX, Call, Conclusion, End, Ending, Held, Pass, Report, Requeue, Then, Tick, troubled,
+    BACKOFF_DOUBLINGS_MAX, Conclusion, End, Ending, Held, Pass, Report, Requeue, Then, Tick, troubled,
 };
 use crate::strategy::exchange::classify::Classification;
 use crate::types::finding::Finding;
@@ -42,14 +42,14 @@ impl Pass {
         Then::end(end, findings, Requeue::AfterMs(self.memory.backoff(BACKOFF_DOUBLINGS_MAX, &tick.random)))
     }
 
-    pub(crate) fn finish(&mut self, Ending { end, mut findings, requeue }: Ending) -> Call {
+    pub(crate) fn finish(&mut self, Ending { end, mut findings, requeue }: Ending) -> Box<Report> {
         let requeue = self.hurried(end, requeue);
         moving::name_in_findings(self, &mut findings);
         let findings = self.retries.with_refusal(end, findings);
         let own = self.seen_slot.take().filter(|slot| slot.record.operation == self.intent.operation);
         let slot = own.map(|slot| slot.base());
         let memory = std::mem::take(&mut self.memory);
-        Call::Finish(Box::new(Report { end, slot, findings, requeue, memory, ..self.report.clone() }))
+        Box::new(Report { end, slot, findings, requeue, memory, ..self.report.clone() })
     }
 
     /// Nothing tells the operator that a fault has ended, so whoever repairs keeps looking.

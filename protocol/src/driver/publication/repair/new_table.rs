@@ -7,8 +7,8 @@ use crate::admission::new_table;
 use crate::admission::new_table::Place;
 use crate::admission::revalidation::Revalidation;
 use crate::authority::Write;
-use crate::driver::examination::{Answer, Read, writers};
-use crate::driver::publication::{Input, Pass, Reply, Stage, Then, Tick};
+use crate::driver::examination::writers;
+use crate::driver::publication::{Pass, PortAnswer, PortCall, Stage, Then, Tick};
 use crate::observation::members::MembersAnswer;
 use crate::record::FullSlot;
 use crate::strategy::repair::Holding;
@@ -25,7 +25,7 @@ pub(crate) struct NewTableCheck {
     reads: usize,
     members: MembersAnswer,
     contents: ContentAnswer,
-    pub(crate) activity: Option<ActivityAnswer>,
+    activity: Option<ActivityAnswer>,
 }
 
 /// Where the members of a repair have the new table.
@@ -49,17 +49,13 @@ impl NewTableCheck {
         Self { slot, write, places, reads: 0, members, contents, activity: None }.read_on(pass, tick)
     }
 
-    /// N-2: writers are read before the first row count.
-    pub(crate) fn needs_activity(&self) -> bool {
-        self.reads == 0
-    }
-
-    pub(crate) fn resume(mut self, pass: &mut Pass, reply: Reply, tick: &Tick) -> Then {
+    pub(crate) fn resume(mut self, pass: &mut Pass, reply: PortAnswer, tick: &Tick) -> Then {
         match (self.place(), reply) {
-            (Some(place), Reply::Input(Input::Members(answer))) if self.reads < self.places.len() => {
-                place.collect(&self.slot.record.payload.names, &answer, &mut self.members);
+            (Some(place), PortAnswer::Members { members, activity }) if self.reads < self.places.len() => {
+                self.activity = activity.or(self.activity);
+                place.collect(&self.slot.record.payload.names, &members, &mut self.members);
             }
-            (Some(place), Reply::Read(Answer::Contents(_, answer))) if self.reads >= self.places.len() => {
+            (Some(place), PortAnswer::Contents(answer)) if self.reads >= self.places.len() => {
                 place.collect_contents(&answer, &mut self.contents);
             }
             _ => return Then::halt(),
@@ -81,15 +77,18 @@ impl NewTableCheck {
 
     fn read_on(self, pass: &mut Pass, tick: &Tick) -> Then {
         let (record, checks) = (&self.slot.record, &pass.terms.checks);
-        let read = match self.place() {
-            Some(place) if self.reads < self.places.len() => Read::Members(place.ask(&record.payload.names)),
-            Some(place) => Read::Contents(place.content_ask(&record.payload.names, checks)),
+        let call = match self.place() {
+            // The writers are read before the first row count (N-2).
+            Some(place) if self.reads < self.places.len() => {
+                PortCall::Members { ask: place.ask(&record.payload.names), with_activity: self.reads == 0 }
+            }
+            Some(place) => PortCall::Contents(place.content_ask(&record.payload.names, checks)),
             None => {
                 let found = new_table::judge_content(record, checks, &self.contents);
                 return write_if_unchanged(pass, &self.slot, self.write, found, tick);
             }
         };
-        Stage::NewTableCheck(Box::new(self)).asks(read)
+        Stage::NewTableCheck(Box::new(self)).asks(call)
     }
 
     fn judge_members(&self, pass: &mut Pass) -> Revalidation {

@@ -1,6 +1,6 @@
-//! The stages of [`super::admission`]. Each fetches its facts and hands them to a rule in `admission/`.
+//! The steps of [`super::admission`]. Each fetches its facts and hands them to a rule in `admission/`.
 //!
-//! Only `plan` reaches a stage after another has objected. The stage then judges as much as it can.
+//! Only `plan` reaches a step after another has objected. The step then judges as much as it can.
 
 use super::{Examination, Examined, Facts, Purpose, Read, Stop, admission_ask};
 use crate::admission::activity::{self, ActivityAnswer};
@@ -153,7 +153,7 @@ pub(super) fn turn(it: &Examination<'_>, found: &mut Examined) -> Result<(), Sto
     }
 }
 
-/// The last check does not repeat this stage: it finds the same two tables, or releases the record.
+/// The last check does not repeat this step: it finds the same two tables, or releases the record.
 pub(super) fn age(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
     let is_exempt = it.terms.retention.restores.is_some() || it.terms.partitions.apply();
     let replaces = |admitted: &&Admitted| admitted.predecessor.is_some();
@@ -208,7 +208,7 @@ pub(super) fn distribution(it: &Examination<'_>, found: &mut Examined) -> Result
     Ok(())
 }
 
-/// The last check does not repeat this stage: nothing in it can make a statement hit the wrong table.
+/// The last check does not repeat this step: nothing in it can make a statement hit the wrong table.
 pub(super) fn preflight(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
     let Some(subject) = &found.subject else { return Ok(()) };
     let facts = it.facts.preflight.as_ref().ok_or_else(|| Read::Preflight(subject.ask(&found.names)))?;

@@ -1,4 +1,8 @@
-//! The module paths of release 0.1.0. They stay public wherever the code moves.
+//! What only programs that were written against release 0.1.0 use: its module paths, its calls and its entry points. They stay
+//! public wherever the code moves. Our own code names the real place of each item.
+
+pub(crate) mod calls;
+pub(crate) mod passes;
 
 pub use crate::admission::{activity, preflight, revalidation};
 pub use crate::authority::{control_table as facade, refusal};

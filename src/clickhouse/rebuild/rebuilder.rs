@@ -1,0 +1,192 @@
+//! The reads that run as the `rebuildUser`, because they see rows or evaluate an author's expressions.
+
+use super::answers::{OutputRow, ReadingRow, TallyRow};
+use super::{description, pinned};
+use crate::clickhouse::rows::Read;
+use crate::clickhouse::sql::Sql;
+use crate::clickhouse::sql::rebuild::{self as sql, merged, rows, sums};
+use crate::clickhouse::stack::Stack;
+use crate::clickhouse::transport::Endpoint;
+use crate::clickhouse::transport::connection::Connection;
+use crate::clickhouse::transport::long::QueryLimits;
+use clickhouse::{RowOwned, RowRead};
+use publication_protocol::identity::{Names, ServerUuid};
+use publication_protocol::ports::{ReadFailure, Silence};
+use publication_protocol::sqltext::TableName;
+use publication_protocol::unstable::rebuild::{
+    Allowance, Both, Column, Comparison, Description, Effort, Method, QUERY_PREFIX, Question, Reading, Tally,
+};
+use publication_protocol::unstable::server_error::*;
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+/// No copy or comparison is expected to take longer.
+pub(super) const LONG: Duration = Duration::from_secs(7 * 86_400);
+/// A read of settings needs no longer.
+const SHORT: Duration = Duration::from_secs(10);
+
+pub(super) struct Rebuilder<'a> {
+    /// The operator's connection finds the servers, and reads their system tables.
+    pub(super) connection: &'a Connection,
+    pub(super) user: Option<&'a Connection>,
+    pub(super) memory_bytes: u64,
+}
+
+impl Rebuilder<'_> {
+    pub(super) async fn ask(
+        &self,
+        method: &Method,
+        server: &ServerUuid,
+        question: Question,
+        effort: Effort,
+    ) -> Result<Vec<Tally>, QueryError> {
+        let endpoint = self.connection.endpoint_of(server).await.ok_or(QueryError::NoAnswer)?;
+        let mut more = match &question {
+            Question::Trial(_) | Question::Call(_) => pinned::DETERMINISTIC.to_vec(),
+            // With one thread, aggregates get their rows in the same order each time.
+            Question::InZone { zone, .. } => vec![("session_timezone", zone.as_str()), ("max_threads", "1")],
+            // Parts get their deadlines in the server's time zone.
+            Question::Expired { .. } => vec![("session_timezone", "")],
+            _ => Vec::new(),
+        };
+        let reads_deleted_rows = method.skips_deleted_rows || method.has_uncompared_source();
+        if reads_deleted_rows && !matches!(question, Question::Trial(_) | Question::Call(_)) {
+            more.push(pinned::WITH_SETTINGS);
+        }
+        let query = rows::ask(method, server, &question);
+        more.extend(pinned::of_method(method, server));
+        let rows = self.read_rows::<TallyRow>(endpoint, &query, method.threads, effort, &more).await;
+        Ok(rows.map_err(query_error)?.into_iter().map(Tally::from).collect())
+    }
+
+    pub(super) async fn compare(
+        &self,
+        method: &Method,
+        server: &ServerUuid,
+        query: Comparison,
+        effort: Effort,
+    ) -> Result<Vec<Reading>, QueryError> {
+        let endpoint = self.connection.endpoint_of(server).await.ok_or(QueryError::NoAnswer)?;
+        let mut more = [vec![pinned::WITH_SETTINGS], pinned::of_method(method, server)].concat();
+        let query = match &query {
+            Comparison::Parts { of_candidate, names, offsets, started_seconds } => sums::of_parts(
+                method,
+                server,
+                *of_candidate,
+                names,
+                sums::Rows::Visible(offsets.as_ref()),
+                *started_seconds,
+            ),
+            Comparison::Masked { of_candidate, names, started_seconds } => {
+                sums::of_parts(method, server, *of_candidate, names, sums::Rows::Masked, *started_seconds)
+            }
+            Comparison::Merged(merging) => {
+                more.push(pinned::MERGING);
+                merged::compare(method, merging)
+            }
+        };
+        let rows = self.read_rows::<ReadingRow>(endpoint, &query, method.threads, effort, &more).await;
+        Ok(rows.map_err(query_error)?.into_iter().map(Reading::from).collect())
+    }
+
+    pub(super) async fn output(&self, server: &ServerUuid, query: &str) -> Result<Vec<Column>, QueryError> {
+        let endpoint = self.connection.endpoint_of(server).await.ok_or(QueryError::NoAnswer)?;
+        let user = self.user.ok_or(query_error(ReadFailure::Credentials))?;
+        let limits = QueryLimits { time: LONG, memory_bytes: self.memory_bytes };
+        let rows = user.read_long(endpoint, &sql::output(query), limits, pinned::describing()).await;
+        let column = |OutputRow { name, data_type }| Column { name, data_type, ..Column::default() };
+        Ok(rows.map_err(query_error)?.into_iter().map(column).collect())
+    }
+
+    pub(super) async fn describe_at(
+        &self,
+        endpoint: &Endpoint,
+        names: &Names,
+        others: &[TableName],
+    ) -> Result<Description, ReadFailure> {
+        let both = Both { old: &names.target, new: &names.candidate }
+            .map(|it| TableName { database: names.database.clone(), table: it.clone() });
+        let all = [&[both.old.clone(), both.new.clone()], others].concat();
+        let reads = sql::describe(&all, &pinned::newer_names());
+        let mut stack = Stack::read(self.connection, endpoint, &reads).await?;
+        let mut found = description::of(&mut stack, &both, others)?;
+        found.allowances.extend(self.allowance_at(endpoint).await);
+        let policies: Vec<(String, String)> = stack.rows()?;
+        found.filtered = self.filtered_at(endpoint, &policies, &[&[both.old], others].concat()).await?;
+        Ok(found)
+    }
+
+    /// The tables of which the `rebuildUser` does not see all rows. `policies` has the database and the table of each row policy.
+    pub(super) async fn filtered_at(
+        &self,
+        endpoint: &Endpoint,
+        policies: &[(String, String)],
+        tables: &[TableName],
+    ) -> Result<BTreeSet<TableName>, ReadFailure> {
+        let mut found = BTreeSet::new();
+        for name in tables {
+            let mut hides_rows = policies.iter().any(|(database, table)| {
+                *database == name.database && (table.is_empty() || *table == name.table)
+            });
+            if !hides_rows {
+                continue;
+            }
+            // An insert or a merge between the two counts looks the same, but not several times in a row.
+            for _ in 0..5 {
+                let mut stack =
+                    Stack::read(self.connection, endpoint, &[sql::counted_patch_rows(name)]).await?;
+                let (patch_rows,) = stack.rows()?.pop().unwrap_or_default();
+                let (query, unmasked) = (sql::hidden_rows(name, patch_rows), [("apply_deleted_mask", "0")]);
+                if self
+                    .read_rows::<TallyRow>(endpoint, &query, 0, Effort::default(), &unmasked)
+                    .await?
+                    .is_empty()
+                {
+                    hides_rows = false;
+                    break;
+                }
+            }
+            found.extend(hides_rows.then(|| name.clone()));
+        }
+        Ok(found)
+    }
+
+    /// There is none if the `rebuildUser` cannot run a query, which its next one reports.
+    async fn allowance_at(&self, endpoint: &Endpoint) -> Option<Allowance> {
+        let (limits, (name, value)) = (QueryLimits { time: SHORT, memory_bytes: 0 }, pinned::WITH_SETTINGS);
+        let (user, query) = (self.user?, sql::allowance());
+        let rows: Vec<TallyRow> =
+            user.read_long(endpoint, &query, limits, vec![(name, value.to_owned())]).await.ok()?;
+        Some(description::allowance(&Vec::from_iter(rows.into_iter().map(Tally::from)), self.memory_bytes))
+    }
+
+    async fn read_rows<T: RowOwned + RowRead + Read>(
+        &self,
+        endpoint: &Endpoint,
+        query: &Sql,
+        threads: u64,
+        effort: Effort,
+        more: &[(&'static str, &str)],
+    ) -> Result<Vec<T>, ReadFailure> {
+        let mut all = pinned::reading(threads, effort);
+        all.push(("query_id", format!("{QUERY_PREFIX}{:032x}", rand::random::<u128>())));
+        // A scan groups twice.
+        let bytes = self.memory_bytes >> (2 + effort.halvings.min(4));
+        all.push(("max_bytes_before_external_group_by", bytes.to_string()));
+        all.extend(more.iter().map(|(name, value)| (*name, (*value).to_owned())));
+        let limits = QueryLimits { time: LONG, memory_bytes: self.memory_bytes };
+        let user = self.user.ok_or(ReadFailure::Credentials)?;
+        user.read_long(endpoint, query, limits, all).await
+    }
+}
+
+pub(super) fn query_error(failure: ReadFailure) -> QueryError {
+    match failure {
+        ReadFailure::NoAnswer(Silence::Server(code)) | ReadFailure::Lacks(code) => QueryError::Code(code),
+        ReadFailure::NoTable => QueryError::Code(UNKNOWN_TABLE),
+        ReadFailure::Forbidden => QueryError::Code(SETTING_CONSTRAINT_VIOLATION),
+        ReadFailure::AccessDenied => QueryError::Code(ACCESS_DENIED),
+        ReadFailure::Credentials => QueryError::Code(AUTHENTICATION_FAILED),
+        _ => QueryError::NoAnswer,
+    }
+}

@@ -1,0 +1,148 @@
+//! Sends a rebuild's statements, each once, with its settings and as the right user.
+
+use super::pinned;
+use super::rebuilder::{LONG, query_error};
+use crate::clickhouse::ddl::local::outcome;
+use crate::clickhouse::ddl::partitions::{permissions, settings_of_a_copy};
+use crate::clickhouse::sql::rebuild::{self as sql, logged, rows};
+use crate::clickhouse::sql::{Sql, identity, workload};
+use crate::clickhouse::transport::connection::Connection;
+use crate::clickhouse::transport::settings;
+use crate::environment::now;
+use futures::future::join_all;
+use publication_protocol::authority::local::LocalOutcome;
+use publication_protocol::identity::ServerUuid;
+use publication_protocol::ports::ReadFailure;
+use publication_protocol::unstable::rebuild::{Change, NewTable, Order, Statement};
+use publication_protocol::unstable::server_error::*;
+use std::time::Duration;
+
+/// An ALTER that waits for a lock holds up a pause.
+const ALTER_WAIT: Duration = Duration::from_secs(10);
+/// The server itself gives up after this time.
+const FLUSH_WAIT: Duration = Duration::from_secs(180);
+
+/// A server gives these errors before it changes anything, if the session does not allow a part of the table's definition.
+const DEFINITION_REFUSED: [u32; 4] =
+    [SUPPORT_IS_DISABLED, ILLEGAL_COLUMN, BAD_ARGUMENTS, SUSPICIOUS_TYPE_FOR_LOW_CARDINALITY];
+
+pub(super) struct Sender<'a> {
+    /// The operator's user changes settings and drops candidates.
+    pub(super) connection: &'a Connection,
+    /// The `rebuildUser` sends whatever reads or writes rows.
+    pub(super) user: Option<&'a Connection>,
+}
+
+impl Sender<'_> {
+    pub(super) async fn flush_logs(&self) -> Vec<(String, LocalOutcome)> {
+        join_all(self.connection.endpoints().iter().map(|endpoint| async move {
+            let flush = |statement: Sql| async move {
+                let sent = self.connection.one_shot(endpoint, &statement, Vec::new(), FLUSH_WAIT, None).await;
+                outcome(&sent.0)
+            };
+            let flushed = match flush(logged::flush_query_log()).await {
+                // 24.8 cannot flush a single log, and a server refuses one that it does not write.
+                LocalOutcome::Failed(SYNTAX_ERROR | BAD_ARGUMENTS) => flush(logged::flush_all_logs()).await,
+                other => other,
+            };
+            (endpoint.label().to_owned(), flushed)
+        }))
+        .await
+    }
+
+    async fn settings_to_create(
+        &self,
+        new: &NewTable,
+        server: &ServerUuid,
+    ) -> Result<Vec<(String, String)>, ReadFailure> {
+        let user = self.user.ok_or(ReadFailure::Credentials)?;
+        let endpoint = self.connection.endpoint_of(server).await.ok_or(ReadFailure::Unavailable)?;
+        Ok(pinned::creating(new, settings_of_a_copy(user, endpoint, &new.target, new.uuid.is_none()).await?))
+    }
+
+    /// Sends a statement that needs no permit, because it does no harm at any time.
+    pub(super) async fn send_harmless(
+        &self,
+        server: &ServerUuid,
+        statement: Sql,
+        settings: Vec<(&str, String)>,
+    ) -> LocalOutcome {
+        let Some(endpoint) = self.connection.endpoint_of(server).await else { return LocalOutcome::NotSent };
+        outcome(&self.connection.one_shot(endpoint, &statement, settings, FLUSH_WAIT, None).await.0)
+    }
+
+    /// An ALTER checks the whole definition again. If the server refuses it, it is sent once more with the settings that allow
+    /// experimental indexes, types and codecs.
+    pub(super) async fn send_allowed(&self, order: &Order) -> LocalOutcome {
+        let outcome = self.send_one(order, &[]).await;
+        let is_refused = matches!(outcome, LocalOutcome::Failed(code) if DEFINITION_REFUSED.contains(&code));
+        if is_refused
+            && matches!(order.statement, Statement::Set { .. })
+            && let Some(endpoint) = self.connection.endpoint_of(&order.server).await
+            && let Ok(allowing) = permissions(self.connection, endpoint).await
+        {
+            return self.send_one(order, &allowing).await;
+        }
+        outcome
+    }
+
+    async fn send_one(&self, order: &Order, allowing: &[String]) -> LocalOutcome {
+        let (user, timeouts) = (self.user, self.connection.timeouts());
+        let creating;
+        let mut all: Vec<(&str, String)> = settings::read(LONG, timeouts.ddl_wait);
+        all.push(("query_id", order.query_id.clone()));
+        let (connection, statement, limit) = match &order.statement {
+            Statement::Set { table, mark, value } => {
+                all = [vec![("query_id", order.query_id.clone())], pinned::altering()].concat();
+                all.extend(allowing.iter().map(|name| (name.as_str(), "1".to_owned())));
+                (Some(self.connection), sql::set(table, *mark, value.as_deref()), ALTER_WAIT)
+            }
+            Statement::Rows { method, change: Change::Copy { chunk, effort }, until_seconds } => {
+                all.extend(pinned::copying(method, chunk, *effort, &order.server));
+                (user, rows::copy(method, chunk, *until_seconds), LONG)
+            }
+            Statement::Rows { method, change: Change::Delete(deletion), until_seconds } => {
+                all.extend(pinned::deleting());
+                (user, rows::delete(method, deletion, &order.server, *until_seconds), timeouts.mutation)
+            }
+            Statement::Rows { method, change: Change::Mask(deletion), until_seconds } => {
+                all.extend(pinned::masking(method, &order.server));
+                (user, rows::mask(method, deletion, &order.server, *until_seconds), timeouts.mutation)
+            }
+            Statement::Create(new) => {
+                creating = match self.settings_to_create(new, &order.server).await.map_err(query_error) {
+                    Ok(settings) => settings,
+                    Err(QueryError::Code(code)) => return LocalOutcome::Failed(code),
+                    Err(_) => return LocalOutcome::NotSent,
+                };
+                all.extend(creating.iter().map(|(name, value)| (name.as_str(), value.clone())));
+                (user, sql::create(new), timeouts.mutation)
+            }
+            Statement::Drop(table) => (Some(self.connection), sql::drop_candidate(table), timeouts.mutation),
+            Statement::Workload(definition) => {
+                (Some(self.connection), workload::replace(definition), ALTER_WAIT)
+            }
+            Statement::Move { table, partition, volume } => {
+                all.push(("alter_move_to_space_execute_async", "0".to_owned()));
+                (user, sql::storage::move_partition(table, partition, volume), LONG)
+            }
+            Statement::Merge(table) => {
+                all.push(("alter_sync", "0".to_owned()));
+                (user, sql::start_merge(table), ALTER_WAIT)
+            }
+            Statement::Flush(table) => (user, sql::flush(table), FLUSH_WAIT),
+            // Unlike KILL QUERY, taking over the query's id needs no grant.
+            Statement::Kill(query_id) => {
+                all = vec![("query_id", query_id.clone()), ("replace_running_query", "1".to_owned())];
+                (user, identity().here(), ALTER_WAIT)
+            }
+        };
+        let Some((connection, endpoint)) = connection.zip(self.connection.endpoint_of(&order.server).await)
+        else {
+            return LocalOutcome::NotSent;
+        };
+        let by_ms = order.by_ms;
+        let gate = Box::new(move || now().boot_ms <= by_ms);
+        outcome(&connection.one_shot(endpoint, &statement, all, limit, Some(gate)).await.0)
+    }
+}
