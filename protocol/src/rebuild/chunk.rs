@@ -1,6 +1,6 @@
 //! Y-2: which rows the next statement copies, and what the record says once they are proved.
 
-use super::method::Unit;
+use super::unit::Unit;
 use crate::observation::parts::{Ends, Part, Partition, Parts};
 use crate::record::rebuild::{Group, Sliced, Watermark};
 use std::collections::BTreeMap;

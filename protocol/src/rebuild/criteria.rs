@@ -1,10 +1,11 @@
 //! Y-15: what is compared between the two tables. They are at different points of their merges, so that is only what no merge changes.
 
 use super::aggregates::{adds_up, is_state, named_by, over_rows, plain};
+use super::column::Column;
 use super::expression::bare;
 use super::mapping::{Inserted, Mapping};
 use super::redesign::ttl::expires_sooner;
-use super::side::{Column, Expiry, Family, Side};
+use super::side::{Expiry, Family, Side};
 use crate::observation::rebuild::Both;
 use crate::sql::data_type::{Kind, Type};
 use crate::sql::quoting::identifier;

@@ -1,11 +1,10 @@
 //! Y-19: whether the new table has so many parts that it would delay or refuse inserts.
 
 use super::chunk::{Size, scaled};
-use super::storage::{Storage, Volume};
+use super::storage::{Storage, start_merges};
 use crate::observation::rebuild::Table;
 use crate::record::rebuild::Stage;
 use crate::sql::marks::settings;
-use crate::sql::quoting::identifier;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
@@ -104,12 +103,4 @@ pub(crate) fn foresee(
         }
     }
     Ok(())
-}
-
-pub(super) fn start_merges(storage: &Storage, volume: &Volume) -> String {
-    format!(
-        "their volume has prefer_not_to_merge, so run SYSTEM START MERGES ON VOLUME {}.{} on every replica, and STOP once they have merged",
-        identifier(&storage.policies.new),
-        identifier(&volume.name)
-    )
 }

@@ -1,6 +1,6 @@
 //! What the text of a SQL expression shows: the columns that it reads, and whether it reads anything else.
 
-use super::side::Column;
+use super::column::Column;
 use crate::sql::parse::{Token, split_list, tokenize};
 use crate::sql::quoting::identifier;
 

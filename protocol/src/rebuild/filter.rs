@@ -89,7 +89,7 @@ pub(crate) fn unsteady(condition: &str, today: &str) -> Finding {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rebuild::side::Column;
+    use crate::rebuild::column::Column;
 
     // proves: Y-18
     #[test]

@@ -2,12 +2,11 @@
 //!
 //! The definitions show what could go wrong, and a [`Scan`] of the keys shows whether it does.
 
-use super::aggregates::NarrowSum;
-use super::division::{common_elements, leading_elements, unchanged_elements};
+use super::column::Column;
 use super::expression::reads;
 use super::mapping::Mapping;
-use super::method::Method;
-use super::side::{Column, Family, Side};
+use super::narrow_sum::NarrowSum;
+use super::side::{Family, Side};
 use crate::observation::rebuild::Both;
 use crate::sql::data_type::type_holds;
 use crate::sql::quoting::identifier;
@@ -53,30 +52,14 @@ impl Scan {
         (!sums.is_empty()).then_some(Self::Overflows { identity, sums })
     }
 
-    /// The elements of the target's sorting key whose ranges keep the rows of each group together, and narrow what the scan reads.
-    pub(crate) fn dividing_elements(&self, method: &Method, reads_the_candidate: bool) -> Vec<String> {
-        let mapping = &method.mapping;
-        match self {
-            _ if method.feed.is_some() => Vec::new(),
-            Self::Hidden { .. } | Self::Unordered { .. } => Vec::new(),
-            Self::Joined { identity }
-            | Self::Tied { identity, .. }
-            | Self::Overflows { identity, .. }
-            | Self::Unchained { identity, .. } => leading_elements(&mapping.old, &identity.new),
-            Self::Split { key, .. } | Self::Uncancelled { key, .. } | Self::Reordered { key, .. } => {
-                let key = Vec::from_iter(key.iter().map(|it| it.old.clone()));
-                if reads_the_candidate {
-                    common_elements(mapping, &key)
-                } else {
-                    unchanged_elements(mapping, &key)
-                }
-            }
-        }
-    }
-
     /// Why the rebuild fails if the scan finds rows. `listing` is a query for their keys.
-    pub(crate) fn finding(&self, method: &Method, server: &str, listing: Option<String>) -> Finding {
-        let mapping = &method.mapping;
+    pub(crate) fn finding(
+        &self,
+        mapping: &Mapping,
+        crosses_shards: bool,
+        server: &str,
+        listing: Option<String>,
+    ) -> Finding {
         let accept = "add Deduplication to spec.accept";
         let why = match self {
             Self::Unordered { .. } => format!(
@@ -86,14 +69,14 @@ impl Scan {
                 "a key's rows on its right shard do not continue those on another, so their order is unknown; note its present state, DELETE the key on all shards, and insert that state with insert_deduplicate = 0{}",
                 if values.is_empty() { String::new() } else { format!(", or {accept} if cancelling rows have other values than their states") }
             ),
-            Self::Joined { .. } if method.variant.crosses_shards() && mapping.new.family != Family::Replacing => format!(
+            Self::Joined { .. } if crosses_shards && mapping.new.family != Family::Replacing => format!(
                 "rows with the same key differ in {}, and on one shard a merge keeps only one value; add that to the sorting key first, or {accept}",
                 mapping.new.arbitrary_columns().unwrap_or_default().join(" or ")
             ),
-            Self::Joined { .. } if method.variant.crosses_shards() => format!(
+            Self::Joined { .. } if crosses_shards => format!(
                 "several shards have rows with the same key; to keep the highest version, and of equal ones the row that is on its right shard, {accept}"
             ),
-            Self::Tied { .. } if method.variant.crosses_shards() => {
+            Self::Tied { .. } if crosses_shards => {
                 "shards have different rows with the same key and version, and nothing says which is newer; DELETE the older one".to_owned()
             }
             Self::Joined { .. } if mapping.new.sign().is_some() => {

@@ -1,9 +1,10 @@
 //! Y-9: whether an insert that fits the target's columns means the same for the candidate's.
 
+use super::column::Column;
 use super::expression::reads;
 use super::mapping::{Mapping, Source};
-use super::side::{Column, Side};
-use super::writers::Writer;
+use super::query_log::Writer;
+use super::side::Side;
 use crate::admission::activity::after_destination;
 use crate::observation::rebuild::Table;
 use crate::sql::data_type::{Type, type_holds};

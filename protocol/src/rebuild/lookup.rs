@@ -1,10 +1,10 @@
 //! Y-11: a scan of new rows searches one table for keys of the other, which its primary index may not find. A *lookup* searches
 //! each table only by its own sorting key. If it finds nothing, the scan is not needed. Otherwise the scan decides.
 
-use super::aggregates::NarrowSum;
 use super::identity::{Scan, Value};
 use super::mapping::Mapping;
 use super::method::Method;
+use super::narrow_sum::NarrowSum;
 use crate::observation::rebuild::Both;
 use crate::sql::quoting::identifier;
 

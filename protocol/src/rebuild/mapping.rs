@@ -1,7 +1,8 @@
 //! Y-1: where each column of the candidate gets its value, and how an expression over one table is evaluated on the other.
 
+use super::column::Column;
 use super::expression::{bare, bind, objection, reads};
-use super::side::{Column, Side};
+use super::side::Side;
 use crate::sql::data_type::type_holds;
 use crate::sql::lexer::quote_dollar_names;
 use crate::sql::quoting::{identifier, literal};

@@ -1,16 +1,19 @@
 //! Y-2, Y-5: how the rows of one table are copied into another, or why that cannot be exact.
 
-use super::backfill::query::functions;
-use super::backfill::source::Merged;
-use super::backfill::{Feed, Recomputation};
+use super::column::Column;
 use super::criteria::{Content, Criteria};
+use super::division::{common_elements, leading_elements, unchanged_elements};
 use super::expression::{is_clock, reads};
+use super::feed::{Feed, Merged};
+use super::history::History;
 use super::identity::{Identities, Scan};
 use super::inserts::unfilled;
 use super::mapping::{Inserted, Mapping, Source};
-use super::rebalance::Sharding;
-use super::side::{Column, Expiry, Family, Side, Structure};
+use super::query::functions;
+use super::sharding::Sharding;
+use super::side::{Family, Side, Structure};
 use super::sources::{MOVING, prefix_of};
+use super::unit::Unit;
 use super::writers::Profile;
 use super::{dictionaries, filter};
 use crate::admission::preflight::versions::line;
@@ -24,28 +27,6 @@ use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
 use crate::types::rule::Rule;
 use std::collections::{BTreeMap, BTreeSet};
-
-/// What the copy can tell apart in the target. If copied and uncopied rows meet in one unit, its partition is copied again.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub enum Unit {
-    /// Each row keeps its block number through merges.
-    #[default]
-    Block,
-    /// A merge combines or cancels the rows of different blocks.
-    Part,
-    /// The candidate would not merge the rows as the target does, so the copy reads them with FINAL.
-    Partition,
-}
-
-impl Unit {
-    pub(super) fn of(source: &Side) -> Self {
-        match source.family {
-            Family::Plain => Self::Block,
-            Family::Replacing if keeps_newest_row(source) => Self::Block,
-            _ => Self::Part,
-        }
-    }
-}
 
 /// Y-14: which rows of each part are copied. A rebalance of a CollapsingMergeTree needs two passes to keep their order.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -63,6 +44,14 @@ impl Pass {
     pub(crate) fn earlier(&self) -> Option<&Method> {
         if let Self::Staying { after } = self { Some(after) } else { None }
     }
+}
+
+/// How a backfill computes the target's rows again.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Recomputation {
+    /// Each of these methods has a feed. One whose view sends rows to other shards is a rebalance of the view's results.
+    pub(crate) views: Vec<Method>,
+    pub history: History,
 }
 
 /// What a TableRebuild says about the rows.
@@ -257,6 +246,27 @@ impl Method {
         self.old_partition.is_some() && self.is_of_a_rebuild() && self.scans.iter().all(stays)
     }
 
+    /// The elements of the target's sorting key whose ranges keep the rows of each group together, and narrow what the scan reads.
+    pub(crate) fn dividing_elements(&self, scan: &Scan, reads_the_candidate: bool) -> Vec<String> {
+        let mapping = &self.mapping;
+        match scan {
+            _ if self.feed.is_some() => Vec::new(),
+            Scan::Hidden { .. } | Scan::Unordered { .. } => Vec::new(),
+            Scan::Joined { identity }
+            | Scan::Tied { identity, .. }
+            | Scan::Overflows { identity, .. }
+            | Scan::Unchained { identity, .. } => leading_elements(&mapping.old, &identity.new),
+            Scan::Split { key, .. } | Scan::Uncancelled { key, .. } | Scan::Reordered { key, .. } => {
+                let key = Vec::from_iter(key.iter().map(|it| it.old.clone()));
+                if reads_the_candidate {
+                    common_elements(mapping, &key)
+                } else {
+                    unchanged_elements(mapping, &key)
+                }
+            }
+        }
+    }
+
     /// Whether it belongs to neither a backfill nor a rebalance.
     pub fn is_of_a_rebuild(&self) -> bool {
         self.variant.keeps_rows_in_place() && self.feed.is_none()
@@ -435,15 +445,6 @@ fn empty_key_column(mapping: &Mapping) -> Option<String> {
     Some(format!(
         "the new key column {name} will be 0 or empty in every copied row; give its value in spec.columns (--set {name}=…)"
     ))
-}
-
-/// Otherwise a row can replace a copied one, and be removed before the copy has read it.
-fn keeps_newest_row(old: &Side) -> bool {
-    let key = old.identity();
-    let with_version = Vec::from_iter(key.iter().chain(old.version()).cloned());
-    let expires_last =
-        |it: &Expiry| old.follows_from(&it.at, &with_version) && old.follows_from(&it.condition, &key);
-    !old.cleans_up && old.expiry.iter().all(expires_last)
 }
 
 fn old_partition(mapping: &Mapping) -> Option<String> {

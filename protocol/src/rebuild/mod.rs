@@ -6,48 +6,36 @@ pub(crate) mod backfill;
 pub(crate) mod bulk;
 pub(crate) mod changes;
 pub(crate) mod chunk;
+pub(crate) mod column;
 pub(crate) mod criteria;
 pub(crate) mod crowding;
 pub(crate) mod dictionaries;
 pub(crate) mod division;
 pub(crate) mod expiry;
 pub(crate) mod expression;
+pub(crate) mod feed;
 pub(crate) mod filter;
+pub(crate) mod history;
 pub(crate) mod identity;
 mod inserts;
 mod kafka;
 pub(crate) mod lookup;
 pub(crate) mod mapping;
 pub(crate) mod method;
+pub(crate) mod narrow_sum;
+pub(crate) mod query;
+pub(crate) mod query_log;
 pub(crate) mod rebalance;
 pub(crate) mod redesign;
 pub(crate) mod refresh;
 pub(crate) mod replay;
+pub(crate) mod risk;
+pub(crate) mod sharding;
 pub(crate) mod side;
 pub(crate) mod sources;
 pub(crate) mod storage;
 pub(crate) mod tails;
 pub(crate) mod threads;
+pub(crate) mod unit;
 pub(crate) mod workload;
 pub(crate) mod writers;
-
-/// What a rebuild refuses unless its spec accepts it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::Display)]
-pub enum Risk {
-    /// A writer gets no error for an insert that the pause refuses.
-    LostInserts,
-    /// A writer gets an error for an insert of which a part was stored.
-    RepeatedInserts,
-    /// The candidate merges or hides rows that the target keeps.
-    Deduplication,
-    /// A writer's inserts would fail on the candidate's columns, or fill the wrong ones.
-    ChangedColumns,
-    /// A backfill drops what only the target knows, a filter leaves rows behind, or a new TTL deletes rows.
-    LostHistory,
-    /// While the shards of a rebalance switch, a query can count moved rows twice or not at all.
-    MixedReads,
-    /// A view's totals depend on how rows are split into inserts, and a backfill splits them differently.
-    OtherBatches,
-    /// The last rows merge by the new keys without a scan, as those after the switch do.
-    UncheckedKeys,
-}

@@ -2,8 +2,9 @@
 
 use super::changes::{Partitions, may_miss_expired_rows};
 use super::expression::{objection, reads};
-use super::method::{Method, Unit};
+use super::method::Method;
 use super::side::Family;
+use super::unit::Unit;
 use crate::observation::mutation::Mutation;
 use crate::observation::rebuild::{Both, Table};
 use crate::record::rebuild::Group;

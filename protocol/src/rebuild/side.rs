@@ -1,19 +1,15 @@
 //! Y-1, Y-5: what the definition of the target, or of the candidate, says about its rows.
 
 use super::aggregates::{named_by, plain};
+use super::column::Column;
 use super::expression::{bare, names, reads};
 use crate::observation::rebuild::Table;
-use crate::sql::data_type::Type;
 use crate::sql::marks::settings;
 use crate::sql::parse::{TableName, Token, parenthesised, render, split_list, table_elements, tokenize};
 use crate::sql::quoting::identifier;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
-
-/// Their states finalize to the same value after they are written and read again.
-const STABLE_STATES: [&str; 11] =
-    ["count", "sum", "avg", "min", "max", "any", "anyLast", "argMin", "argMax", "uniq", "uniqExact"];
 
 /// Functions that name the period of a time. Each period lies within one of every later kind.
 const PERIODS: [&[&str]; 6] = [
@@ -31,45 +27,6 @@ pub struct Structure {
     pub columns: Vec<Column>,
     pub sorting_key: String,
     pub partition_key: String,
-}
-
-#[derive(Debug, Clone, Default, PartialEq, Eq, serde::Deserialize)]
-pub struct Column {
-    pub name: String,
-    pub data_type: String,
-    /// `system.columns.default_kind`.
-    pub kind: String,
-    /// Empty if it has none.
-    pub default: String,
-}
-
-impl Column {
-    pub fn is_stored(&self) -> bool {
-        !self.is_alias() && !self.is_ephemeral()
-    }
-
-    /// Whether a copy of a value has the same hash. For most aggregate states it has not.
-    pub fn has_stable_value(&self) -> bool {
-        let data_type = Type::parse(&self.data_type);
-        !data_type.text.contains("AggregateFunction(")
-            || data_type
-                .arguments
-                .first()
-                .is_some_and(|it| STABLE_STATES.contains(&it.trim_end_matches("If")))
-    }
-
-    /// Whether an INSERT without a column list fills it.
-    pub(super) fn is_ordinary(&self) -> bool {
-        self.is_stored() && self.kind != "MATERIALIZED"
-    }
-
-    pub(super) fn is_alias(&self) -> bool {
-        self.kind == "ALIAS"
-    }
-
-    pub(super) fn is_ephemeral(&self) -> bool {
-        self.kind == "EPHEMERAL"
-    }
 }
 
 /// An engine's name without `Replicated` and `MergeTree`.

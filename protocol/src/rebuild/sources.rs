@@ -3,7 +3,7 @@
 //! The record keeps the progress of all of them in one map. Its key is a partition's id, and for a view's source that id after the
 //! number of the view, as in `0/202601`. A rebalance that copies in two passes (Y-14) has `m/202601` for the first one.
 
-use super::backfill::query;
+use super::query;
 use crate::observation::parts::{Ends, Part, Parts};
 use crate::observation::rebuild::{Server, SnapshotRequest, Table, TableSnapshot};
 use crate::record::rebuild::{Backfilling, Route, Variant};

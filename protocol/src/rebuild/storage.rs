@@ -2,10 +2,10 @@
 
 use super::changes::Partitions;
 use super::chunk::scaled;
-use super::crowding::start_merges;
 use super::mapping::Mapping;
 use crate::admission::preflight::versions::line;
 use crate::observation::rebuild::Both;
+use crate::sql::quoting::identifier;
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::rule::Rule;
@@ -241,6 +241,14 @@ impl Storage {
             )
         })
     }
+}
+
+pub(super) fn start_merges(storage: &Storage, volume: &Volume) -> String {
+    format!(
+        "their volume has prefer_not_to_merge, so run SYSTEM START MERGES ON VOLUME {}.{} on every replica, and STOP once they have merged",
+        identifier(&storage.policies.new),
+        identifier(&volume.name)
+    )
 }
 
 /// Gives a need and the free space as text. Only the need is rounded up, so that it never seems to fit.

@@ -1,7 +1,7 @@
 //! Y-2: the newest parts of the partitions that get inserts. They merge all the time, so where a merge of copied with uncopied
 //! rows would void the partition, they are left for the pause.
 
-use super::method::Unit;
+use super::unit::Unit;
 use crate::observation::parts::{Ends, Parts};
 use std::collections::BTreeMap;
 

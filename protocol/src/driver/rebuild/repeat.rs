@@ -7,7 +7,7 @@ use super::journal::Journal;
 use super::port::RebuildPort;
 use super::request::Request;
 use super::stop::{Step, Stop};
-use crate::rebuild::Risk;
+use crate::rebuild::risk::Risk;
 use crate::record::VersionedRow;
 use crate::record::rebuild::{Ending, Rebuild, rebuild_key};
 use crate::types::canonical::Digest;

@@ -2,9 +2,9 @@
 
 use super::stop::waits;
 use crate::admission::preflight::rights::DatabaseScope;
-use crate::rebuild::Risk;
 use crate::rebuild::method::Terms;
 use crate::rebuild::redesign::Redesign;
+use crate::rebuild::risk::Risk;
 use crate::record::Owner;
 use crate::record::rebuild::Variant;
 use crate::sql::parse::TableName;

@@ -1,10 +1,11 @@
 //! Y-12: which columns a view reads and fills, and what a backfill cannot reproduce of that.
 
-use super::query::{called, functions, inside, name};
 use super::select::Select;
+use crate::rebuild::column::Column;
 use crate::rebuild::expression::{is_clock, names, reads};
 use crate::rebuild::mapping::{Inserted, Mapping};
-use crate::rebuild::side::{Column, Side};
+use crate::rebuild::query::{called, functions, inside, name};
+use crate::rebuild::side::Side;
 use crate::sql::data_type::{Kind, Type};
 use crate::sql::parse::{Token, tokenize};
 use crate::sql::quoting::identifier;

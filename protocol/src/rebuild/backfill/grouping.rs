@@ -1,11 +1,13 @@
 //! Y-12: a view groups the rows of one insert, and a backfill those of one chunk. Both give the same totals only if the target's
 //! merges, or its readers, can finish what the query's aggregates have begun.
 
-use super::query::{called, find, inside, name, outer};
 use super::select::{Select, outside_of_subqueries};
 use crate::rebuild::aggregates::{adds_up, is_aggregate, is_state, named_by, plain};
+use crate::rebuild::column::Column;
 use crate::rebuild::expression::{bare, reads};
-use crate::rebuild::side::{Column, Family, Side};
+use crate::rebuild::feed::Split;
+use crate::rebuild::query::{called, find, inside, name, outer};
+use crate::rebuild::side::{Family, Side};
 use crate::sql::parse::{Token, render, split_list};
 use std::collections::BTreeSet;
 
@@ -14,16 +16,6 @@ const REPEATABLE: [&str; 6] = ["count", "sum", "min", "max", "uniq", "uniqexact"
 /// An alias may name itself. A total behind more aliases than this does not count as a sum, so its view needs `OtherBatches`.
 const ALIASES_DEEP: usize = 16;
 const CONVERSIONS: [&str; 6] = ["assumenotnull", "cast", "toint", "touint", "tofloat", "todecimal"];
-
-/// What another split of the same rows into inserts does to a column.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Split {
-    /// It has the same values.
-    Same,
-    /// It has other values, and this function gives the same total over them.
-    Total(String),
-    Changed,
-}
 
 /// The aggregates of one SELECT.
 #[derive(Debug)]

@@ -1,14 +1,16 @@
 //! Y-13: what shows that the target knows more than the sources of its views still do.
 
-use super::grouping::Split;
 use crate::observation::rebuild::Both;
 use crate::rebuild::aggregates::{adds_up, is_state, named_by, over_rows, plain};
 use crate::rebuild::changes::Partitions;
+use crate::rebuild::column::Column;
 use crate::rebuild::expression::{bare, reads};
+use crate::rebuild::feed::Split;
+use crate::rebuild::history::{History, Total};
 use crate::rebuild::identity::Value;
 use crate::rebuild::mapping::Mapping;
 use crate::rebuild::method::Method;
-use crate::rebuild::side::{Column, Expiry, Family};
+use crate::rebuild::side::{Expiry, Family};
 use crate::sql::data_type::{Kind, Type};
 use crate::sql::quoting::identifier;
 
@@ -16,46 +18,6 @@ use crate::sql::quoting::identifier;
 const FLOAT32_ERROR: u32 = 1_000;
 const FLOAT64_ERROR: u32 = 1;
 const ESTIMATE_ERROR: u32 = 20_000;
-
-/// Why a key loses history. An answer has its place in `ALL` instead of a hash.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::Display)]
-pub enum Loss {
-    #[strum(serialize = "the source has begun to expire")]
-    Expiring,
-    #[strum(serialize = "keys would vanish")]
-    Missing,
-    #[strum(serialize = "totals would shrink")]
-    Shrunk,
-}
-
-impl Loss {
-    pub const ALL: [Self; 3] = [Self::Expiring, Self::Missing, Self::Shrunk];
-}
-
-/// How the target is compared with the candidate.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct History {
-    /// The target's keys, as far as the candidate keeps them apart and no view aggregates them.
-    pub key: Vec<Value>,
-    pub totals: Vec<Total>,
-    /// A merge removes a row whose sums are all 0.
-    pub drops_zeros: bool,
-    /// The TTLs of both tables, over the target's columns.
-    pub expiry: Vec<Expiry>,
-    pub kept: Partitions,
-    /// The columns for which no total shows a loss.
-    pub(crate) uncompared: Vec<String>,
-    /// One of the totals is a sum or a count, which every lost row lowers.
-    pub(crate) has_sum: bool,
-}
-
-/// A number over the rows of one key that further rows do not lower.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Total {
-    pub value: Value,
-    /// How far two computations over the same rows may differ, in parts per million.
-    pub error: u32,
-}
 
 impl History {
     pub(super) fn of(mapping: &Mapping, views: &[Method], kept: &Partitions) -> Self {

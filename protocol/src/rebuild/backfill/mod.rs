@@ -2,26 +2,29 @@
 
 mod columns;
 mod grouping;
-pub(crate) mod history;
+mod history;
 pub(crate) mod losses;
 mod overflow;
-pub(crate) mod query;
 mod select;
-pub(crate) mod source;
+mod source;
 #[cfg(test)]
 mod tests;
 
-use super::Risk;
-use super::aggregates::NarrowSum;
 use super::changes::Partitions;
+use super::column::Column;
 use super::criteria::Criteria;
 use super::expression::{bare, is_clock, reads};
+use super::feed::{Feed, Merged, Split};
+use super::history::History;
 use super::identity::{Scan, Value};
 use super::mapping::{Inserted, Mapping, Source};
-use super::method::{Method, Unit, check_engines};
-use super::rebalance::Sharding;
-use super::side::{Column, Expiry, Family, Side, Structure};
+use super::method::{Method, Recomputation, check_engines};
+use super::query::{self, Query};
+use super::risk::Risk;
+use super::sharding::Sharding;
+use super::side::{Family, Side, Structure};
 use super::sources::prefix;
+use super::unit::Unit;
 use crate::observation::rebuild::Table;
 use crate::record::rebuild::{Route, Variant};
 use crate::sql::parse::{TableName, tokenize};
@@ -29,60 +32,15 @@ use crate::sql::quoting::{identifier, literal};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
-use grouping::{Grouping, Split};
-use history::{History, depends_on_the_split};
-use query::Query;
+use grouping::Grouping;
+use history::depends_on_the_split;
 use select::Select;
-use source::{Merged, Reading};
-use std::collections::{BTreeMap, BTreeSet};
+use source::Reading;
+use std::collections::BTreeSet;
 
 /// The query cache calls them not deterministic, but they read only the row, a setting, or a table's present values.
 const STEADY_FUNCTIONS: [&str; 5] = ["arrayjoin", "dict", "joinget", "timezone", "region"];
 const ALSO_UNGUARDED: &str = "With LostHistory, nothing checks for history that only the target has. List such partitions in spec.backfill.keepPartitions.";
-
-/// How a backfill computes the target's rows again.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Recomputation {
-    /// Each of these methods has a feed. One whose view sends rows to other shards is a rebalance of the view's results.
-    pub(crate) views: Vec<Method>,
-    pub history: History,
-}
-
-/// The way of a source's rows into the candidate.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Feed {
-    pub(crate) view: TableName,
-    /// How the ids of its partitions begin.
-    pub prefix: String,
-    pub query: Query,
-    /// These conditions fail the copy if a total of the query does not fit its column.
-    pub guards: Vec<String>,
-    /// After each chunk, these sums of the candidate must still fit their columns.
-    pub narrow_sums: Vec<NarrowSum>,
-    /// The unsigned columns among those from which a view may subtract. Their sums must fit the signed type.
-    signed_sums: Vec<String>,
-    /// The source's columns that the query reads, and `*` leaves out.
-    pub computed: Vec<String>,
-    /// The stored columns of the source on which its result can depend.
-    pub inputs: Vec<Column>,
-    pub expiry: Vec<Expiry>,
-    pub merged: Merged,
-    /// The candidate's columns that get the time of the backfill.
-    pub stamped: Vec<String>,
-    /// The candidate's columns whose values depend on how rows are split into inserts.
-    splits: BTreeMap<String, Split>,
-    groups_rows: bool,
-    /// The result for a row depends on the other rows of its insert, so the view gets whole parts.
-    pub(crate) relates_rows: bool,
-    /// Selects the results that belong to no kept partition.
-    pub is_recomputed: String,
-    /// Of the query, and of the defaults that it leaves to the candidate. Only a server knows whether they are deterministic.
-    pub(crate) functions: BTreeSet<String>,
-    /// The tables that the backfill's views join, unless this view joins none.
-    pub(crate) lookups: Vec<TableName>,
-    /// The time zone of the `rebuildUser` and those of the source's writers.
-    pub(crate) zones: BTreeSet<String>,
-}
 
 impl Feed {
     /// Why the backfill fails if one of the guards does, or a narrow sum.

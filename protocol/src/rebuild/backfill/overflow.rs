@@ -2,12 +2,14 @@
 //! wrap them without an error, so the copy tests each one, and also the sums that merges will make of several chunks.
 
 use super::grouping::Grouping;
-use super::query::called;
 use super::select::{Select, has_lambda};
-use crate::rebuild::aggregates::{NARROW_INTEGERS, NarrowSum, is_state, plain};
+use crate::rebuild::aggregates::{is_state, plain};
+use crate::rebuild::column::Column;
 use crate::rebuild::mapping::{Inserted, Mapping};
 use crate::rebuild::method::Method;
-use crate::rebuild::side::{Column, Side};
+use crate::rebuild::narrow_sum::{NARROW_INTEGERS, NarrowSum};
+use crate::rebuild::query::called;
+use crate::rebuild::side::Side;
 use crate::sql::data_type::Type;
 use crate::sql::lexer::spanned;
 use crate::sql::parse::{Token, parenthesised, split_list};

@@ -1,6 +1,6 @@
 //! Y-12: the SELECTs through which the rows of a view's source pass.
 
-use super::query::{begins_with_table, called, find, inside, is_query, name, outer};
+use crate::rebuild::query::{begins_with_table, called, find, inside, is_query, name, outer};
 use crate::sql::parse::{TableName, Token, parenthesised, split_list};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,31 +1,20 @@
 //! Y-12: a view has seen the rows as they were inserted, and a backfill sees what the source's merges have left of them.
 
 use super::grouping::Grouping;
-use super::query::{called, find, name};
 use super::select::Select;
 use crate::rebuild::aggregates::plain;
+use crate::rebuild::column::Column;
 use crate::rebuild::criteria::Aggregate;
 use crate::rebuild::expression::reads;
+use crate::rebuild::feed::Merged;
 use crate::rebuild::mapping::Mapping;
-use crate::rebuild::side::{Column, Family, Side};
+use crate::rebuild::query::{called, find, name};
+use crate::rebuild::side::{Family, Side};
 use crate::sql::parse::{Token, parenthesised, render, split_list, tokenize};
 use crate::sql::quoting::identifier;
 
 /// These give the same result however often they see a value.
 const IDEMPOTENT: [&str; 7] = ["min", "max", "any", "uniq", "uniqexact", "uniqcombined", "groupuniq"];
-
-/// What merges do to the rows of a source.
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Merged {
-    Never,
-    /// They combine the rows of a key, and the totals of these columns stay the same.
-    Summed(Vec<Aggregate>),
-    /// The target replaces the same rows as the source. So it does no harm if a row passes the view twice.
-    Mirrored,
-    /// Nothing adds up to the same total after a merge.
-    Otherwise,
-}
 
 /// One view over a source that merges rows.
 pub(super) struct Reading<'a> {

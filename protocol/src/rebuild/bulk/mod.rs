@@ -7,8 +7,9 @@
 
 use super::changes::{Partitions, mixed};
 use super::chunk::{Chunk, Size, border_below, is_border};
-use super::method::{Method, Unit};
+use super::method::Method;
 use super::sources::{MOVING, moving};
+use super::unit::Unit;
 use crate::observation::parts::{Ends, Parts};
 use crate::observation::rebuild::Both;
 use crate::record::rebuild::{Bulk, Group, Rebuild, Tail};

@@ -4,8 +4,8 @@
 use super::difference::{changed_clauses, own_elements};
 use super::{Field, ONE_CREATE, Redesign, Refusal};
 use crate::observation::rebuild::Table;
-use crate::rebuild::backfill::query::functions;
 use crate::rebuild::expression::{bare, reads_elsewhere};
+use crate::rebuild::query::functions;
 use crate::sql::engine::{Engine, LOOSE_DIMENSIONS, MERGED_VECTORS};
 use crate::sql::lexer::{Token, lex, tokenize};
 use crate::sql::shape::{Shape, column_clauses, column_name};

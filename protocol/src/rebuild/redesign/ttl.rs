@@ -1,7 +1,8 @@
 //! Y-16: whether the candidate's TTL can delete a row that the target would keep.
 
+use crate::rebuild::column::Column;
 use crate::rebuild::expression::reads;
-use crate::rebuild::side::{Column, Expiry, Side};
+use crate::rebuild::side::{Expiry, Side};
 use crate::sql::lexer::{Token, tokenize};
 
 const DAY: u64 = 86_400;

@@ -6,8 +6,8 @@ use super::shortcuts::{FIRST_CHUNK_ROWS, LARGE_ROWS, lasts};
 use crate::driver::rebuild::port::{Question, RebuildPort};
 use crate::driver::rebuild::stop::{Step, Stop};
 use crate::observation::parts::Ends;
-use crate::rebuild::Risk;
 use crate::rebuild::chunk::{ByShard, Chunk, Limit};
+use crate::rebuild::risk::Risk;
 use crate::record::rebuild::{Group, Stage};
 
 /// A row that has expired this long ago has done so in every time zone.

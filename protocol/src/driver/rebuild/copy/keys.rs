@@ -159,7 +159,8 @@ async fn fail_unless_overtaken(
         search.rows.is_intact(now, method.unit) && !now.mutating && now.mutations == source.mutations;
     if is_same || !matches!(scan, Scan::Uncancelled { .. }) {
         let listing = round.run.port.listing(method, scan);
-        return Err(Stop::Fail(scan.finding(method, &server.label, listing)));
+        let finding = scan.finding(&method.mapping, method.variant.crosses_shards(), &server.label, listing);
+        return Err(Stop::Fail(finding));
     }
     Ok(())
 }

@@ -184,7 +184,7 @@ impl<'a> Search<'a> {
             (_, Some(keys), _) => Ok(vec![keys.clone()]),
             (Scan::Joined { .. }, None, Some(shares)) => Ok(vec![Keys::first_of(shares)]),
             _ => {
-                let elements = scan.dividing_elements(reader.method, self.has_begun);
+                let elements = reader.method.dividing_elements(scan, self.has_begun);
                 let grouping = Grouping { elements, rows: batch.all_rows, rows_max: self.rows_max };
                 let partitions = reader
                     .method

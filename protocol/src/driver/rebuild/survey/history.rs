@@ -6,7 +6,7 @@ use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::RebuildPort;
 use crate::driver::rebuild::query_log::SurveyedLogs;
 use crate::driver::rebuild::request::Request;
-use crate::rebuild::backfill::history::History;
+use crate::rebuild::history::History;
 use crate::rebuild::method::Method;
 use crate::rebuild::sources;
 use crate::types::code::ErrorCode;

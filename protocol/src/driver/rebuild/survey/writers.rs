@@ -7,10 +7,11 @@ use crate::driver::rebuild::port::RebuildPort;
 use crate::driver::rebuild::query_log::SurveyedLogs;
 use crate::driver::rebuild::request::Request;
 use crate::rebuild::mapping::Mapping;
+use crate::rebuild::query_log::Writer;
 use crate::rebuild::refresh;
 use crate::rebuild::workload::Workload;
 use crate::rebuild::writers::{
-    Effect, Inflow, Profile, Waiting, Writer, fires_view, lines, on_refreshable, unaccepted,
+    Effect, Inflow, Profile, Waiting, fires_view, lines, on_refreshable, unaccepted,
 };
 use crate::sql::parse::TableName;
 use crate::types::finding::Finding;

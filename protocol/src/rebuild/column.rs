@@ -1,0 +1,46 @@
+//! One column of a table, as `system.columns` shows it.
+
+use crate::sql::data_type::Type;
+
+/// Their states finalize to the same value after they are written and read again.
+const STABLE_STATES: [&str; 11] =
+    ["count", "sum", "avg", "min", "max", "any", "anyLast", "argMin", "argMax", "uniq", "uniqExact"];
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, serde::Deserialize)]
+pub struct Column {
+    pub name: String,
+    pub data_type: String,
+    /// `system.columns.default_kind`.
+    pub kind: String,
+    /// Empty if it has none.
+    pub default: String,
+}
+
+impl Column {
+    pub fn is_stored(&self) -> bool {
+        !self.is_alias() && !self.is_ephemeral()
+    }
+
+    /// Whether a copy of a value has the same hash. For most aggregate states it has not.
+    pub fn has_stable_value(&self) -> bool {
+        let data_type = Type::parse(&self.data_type);
+        !data_type.text.contains("AggregateFunction(")
+            || data_type
+                .arguments
+                .first()
+                .is_some_and(|it| STABLE_STATES.contains(&it.trim_end_matches("If")))
+    }
+
+    /// Whether an INSERT without a column list fills it.
+    pub(super) fn is_ordinary(&self) -> bool {
+        self.is_stored() && self.kind != "MATERIALIZED"
+    }
+
+    pub(super) fn is_alias(&self) -> bool {
+        self.kind == "ALIAS"
+    }
+
+    pub(super) fn is_ephemeral(&self) -> bool {
+        self.kind == "EPHEMERAL"
+    }
+}
