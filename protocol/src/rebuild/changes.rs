@@ -1,8 +1,8 @@
-//! Y-3: what has happened to proved rows since their proof, in either table, and what has to be copied again.
+//! Detects changes to rows that are already copied and verified, in either table, and decides what has to be copied again (Y-3).
 //!
-//! The comparison (Y-15) would find most of these changes too, but only after the copy.
-//! The numbers in the record show that something has changed, also after a restart. The last look, which only the running
-//! process has, can show that the change was harmless.
+//! The final comparison of the tables would find most of these changes too, but only after the copy (Y-15). The block and row counts in
+//! the Keeper record show that something has changed, even after a restart. The previous list of parts, which only the running process
+//! has, can show that the change was harmless.
 
 use super::chunk::is_border;
 use super::method::Method;
@@ -12,10 +12,11 @@ use crate::observation::rebuild::Both;
 use crate::record::rebuild::{Checkpoint, Group, Proved, Watermark};
 use std::collections::BTreeSet;
 
-/// Partitions of the target.
+/// A set of partition ids of the old table.
 pub(crate) type Partitions = BTreeSet<String>;
 
-/// Forgets all that these linked groups have copied. Their candidates' rows are unproved from then on, so they are deleted.
+/// Restarts the copy for these shards by clearing their progress in the Keeper record. All rows of their new tables then count as
+/// unverified, and are deleted before the next chunk.
 pub(crate) fn void_all(groups: &mut [Group]) {
     for group in groups {
         group.copied.clear();
@@ -27,10 +28,11 @@ pub(crate) fn void_all(groups: &mut [Group]) {
     }
 }
 
-/// Has these partitions deleted from the candidates of linked groups, and copied again.
+/// Records that these partitions must be deleted from the new table on these shards, and copied again. If the new table's rows do not
+/// show which old partition they came from, the whole copy restarts.
 pub(crate) fn void(groups: &mut [Group], method: &Method, partitions: &Partitions) {
     for id in partitions.iter().map(|it| it.trim_start_matches(MOVING)) {
-        // The candidate does not show which pass has copied a row.
+        // A rebalance may copy a partition in two passes. The new table does not show which pass has copied a row, so reset both.
         let keys = [id.to_owned(), moving(id)];
         let had_rows = groups.iter().any(|group| keys.iter().any(|key| group.watermark(key).end > 0));
         if had_rows && method.of_partition(id).old_partition.is_none() {
@@ -47,7 +49,8 @@ pub(crate) fn void(groups: &mut [Group], method: &Method, partitions: &Partition
     }
 }
 
-/// Y-14: before the first slice of any of these groups.
+/// Saves the progress of these shards before one of them starts to copy a large part in slices. If that part is merged away meanwhile,
+/// all of them return to this point (Y-14).
 pub(crate) fn set_checkpoint(groups: &mut [Group]) {
     for group in groups {
         let candidate_ends = group.proved.as_ref().map(|it| it.ends.clone()).unwrap_or_default();
@@ -56,14 +59,15 @@ pub(crate) fn set_checkpoint(groups: &mut [Group]) {
     }
 }
 
-/// Whether the candidate's proved rows are as the proofs have left them.
+/// Whether the verified rows in the new table are untouched: nobody else has mutated, dropped or added parts, and no merge has combined
+/// them with unverified rows.
 pub(crate) fn is_candidate_intact(group: &Group, method: &Method, new: &Parts) -> bool {
-    // Release 0.1.2 has recorded what it copied, but not what it proved.
+    // A record of release 0.1.2 does not say which blocks of the new table were verified.
     let Some(proved) = &group.proved else { return false };
     let side = &method.mapping.new;
     let blocks: u64 = proved.ends.iter().map(|(id, end)| new.blocks_below(id, *end)).sum();
     let below = new.list.iter().filter(|part| proved.ends.get(&part.partition) > Some(&part.max_block));
-    // A merge removes the parts whose rows a repeated DELETE has masked.
+    // If a DELETE of the old table was repeated on the new one, a merge can remove the parts that it has emptied.
     let may_empty_parts = side.may_empty_parts() || group.copied.values().any(|it| it.is_inferred);
     let may_lose = proved.is_deleting || (may_empty_parts && blocks > 0);
     let is_mixed = new.has_part_across_any(&proved.ends);
@@ -73,8 +77,8 @@ pub(crate) fn is_candidate_intact(group: &Group, method: &Method, new: &Parts) -
     (is_untouched || (method.only_compares && !method.needs_the_log())) && !(is_mixed && side.merges_rows())
 }
 
-/// Takes back the slices of a part that has been merged or has lost rows, because their offsets mean nothing any more.
-/// True if there were any.
+/// Undoes the partial copy of a large part that has since been merged or has lost rows, because the stored row offset no longer fits.
+/// Returns true if there was such a part.
 pub(crate) fn undo_lost_slices(groups: &mut [Group], method: &Method, tables: &[Both<&Parts>]) -> bool {
     let each = || groups.iter().zip(tables);
     let lost =
@@ -111,7 +115,7 @@ fn return_to_checkpoint(group: &mut Group) {
 fn undo_slices(group: &mut Group) {
     let Some(sliced) = group.sliced.take() else { return };
     group.ledger = sliced.ledger;
-    // What the record knows of the partition's mutations stays.
+    // Reset the copy's position, but keep the record of which mutations the partition has had.
     let Watermark { mutation, is_inferred, .. } = group.watermark(&sliced.partition);
     group.copied.insert(sliced.partition, Watermark { mutation, is_inferred, ..sliced.before });
     let proved = group.proved.get_or_insert_default();
@@ -119,27 +123,30 @@ fn undo_slices(group: &mut Group) {
     proved.is_deleting = true;
 }
 
-/// The partitions in which copied and uncopied rows can no longer be told apart.
+/// Gives the partitions of the old table in which a merge has combined copied rows with uncopied ones, so that they can no longer be
+/// told apart.
 pub(crate) fn mixed(group: &Group, method: &Method, old: &Parts) -> Partitions {
     let mixed =
         group.copied.iter().filter(|(id, done)| !is_border(old, id, done.end, method.of_partition(id).unit));
     mixed.map(|(id, _)| id.clone()).collect()
 }
 
-/// The partitions whose copied or scanned rows were mutated or dropped. `before` is the target when they last had not.
+/// Gives the partitions of the old table in which rows were mutated or dropped after they were copied, or after their keys were
+/// checked. `before` has the table's parts at the last check that found no change.
 pub(crate) fn changed(group: &Group, old: &Parts, before: Option<&Parts>, now_seconds: u64) -> Partitions {
     let has_changed = |(id, done): &(&String, &Watermark)| {
         let is_mutated = old.mutations.get(*id) > Some(&done.mutation);
         let is_kept = |part: &Part| match old.within(id, &(part.min_block..part.max_block + 1)) {
             [] => (1..=now_seconds).contains(&part.expires_seconds),
-            // A mutation renames the parts that it does not change.
+            // A mutation also renames the parts that it does not change, so compare their checksums.
             [now] if is_mutated => now.checksum == part.checksum && !old.has_patches,
             [now] => now.min_block <= part.min_block && part.max_block <= now.max_block,
             _ => false,
         };
         let reached = 0..done.end.max(done.scanned);
         let is_harmless = || before.is_some_and(|it| it.within(id, &reached).iter().all(is_kept));
-        // Y-13: the check of history has counted on a view's tail, also if that has been deleted from the candidate since.
+        // A backfill's check for lost history has relied on the newest parts of a view's source. So their loss counts as a change, even
+        // if their rows have since been deleted from the new table to be copied again (Y-13).
         let has_lost_its_tail = done.scanned > done.end
             && !matches!(prefix_of(id), "" | MOVING)
             && before
@@ -149,7 +156,8 @@ pub(crate) fn changed(group: &Group, old: &Parts, before: Option<&Parts>, now_se
     group.copied.iter().filter(has_changed).map(|(id, _)| id.clone()).collect()
 }
 
-/// Whether the mutation with this number may have missed copied rows, because the target's TTL had deleted them. No part shows that.
+/// Whether the old table's mutation with this number may have missed rows that were copied, and then deleted from the old table by its
+/// TTL. The new table may still have such rows, and no part shows the mutation.
 pub(crate) fn may_miss_expired_rows(group: &Group, method: &Method, number: u64) -> bool {
     let is_of_target = |id: &str| method.of_partition(id).feed.is_none();
     number > group.followed_mutation

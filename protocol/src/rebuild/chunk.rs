@@ -1,4 +1,4 @@
-//! Y-2: which rows the next statement copies, and what the record says once they are proved.
+//! Chooses the rows that the next INSERT copies (a *chunk*), and records the progress once they are verified (Y-2).
 
 use super::unit::Unit;
 use crate::observation::parts::{Ends, Part, Partition, Parts};
@@ -6,36 +6,37 @@ use crate::record::rebuild::{Group, Sliced, Watermark};
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-/// A statement lists them.
+/// A chunk has at most this many partitions, because its INSERT has to list them all.
 const PARTITIONS_MAX: usize = 500;
-/// The load of a full chunk.
+/// How full a chunk is gets measured on a scale from 0 to this value.
 const FULL: u64 = 1 << 20;
 
-/// Block numbers, by partition.
+/// A range of insert block numbers for each partition id.
 pub type Ranges = BTreeMap<String, Range<u64>>;
 
-/// A block for each partition, by `_shard_num`. The shard 0 stands for a local table.
+/// A block number for each partition of each shard. The key is `_shard_num`, or 0 for a local table.
 pub type ByShard = BTreeMap<u64, Ends>;
 
-/// Rows of the target.
+/// The rows that one INSERT of the copy reads, given as ranges of block numbers.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Chunk {
     pub ranges: Ranges,
-    /// Only these rows of the ranges.
+    /// If this is set, the chunk has only these rows of one large part.
     pub slice: Option<Slice>,
-    /// Y-14: a row that has to move is left out if its right shard has the same key and version below these blocks.
+    /// In a rebalance, a row is not moved if its destination shard has a row with the same key and version below these block numbers
+    /// (Y-14).
     pub rivals: Option<ByShard>,
-    /// Y-14: the `_shard_num` of the server that has these rows, or 0.
+    /// In a rebalance, this is the `_shard_num` of the server that has these rows. Otherwise it is 0 (Y-14).
     pub shard: u64,
-    /// Each key occurs once, so the order of the rows does not matter.
+    /// The INSERT need not sort the rows, because each key occurs only once.
     pub skips_sort: bool,
-    /// The rows that the candidate's TTL has deleted by this time are left out.
+    /// The chunk leaves out the rows that the new table's TTL would have deleted by this Unix time.
     pub expired_seconds: Option<u64>,
-    /// Y-18: a query has found no matching row in it, so it takes neither time nor room.
+    /// No row of the chunk matches `spec.where`, so it counts as empty in estimates of time and disk space (Y-18).
     pub is_excluded: bool,
 }
 
-/// The target's parts on all shards, for a query that runs on one of them.
+/// Tells a query that runs on one shard how far to read the old table on every shard.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Across {
@@ -65,20 +66,20 @@ impl Size {
         })
     }
 
-    /// How many rows of this part have this size at most.
+    /// How many rows of this part fit into this size, judged by the part's average row.
     pub(crate) fn rows_like(self, part: &Part) -> u64 {
         self.rows.min(scaled(self.bytes, part.rows, part.bytes))
     }
 }
 
-/// How large a chunk may be.
+/// How much data one INSERT of the copy may handle.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Limit {
-    /// What it reads. A merged part may be mostly copied already.
+    /// The most that a chunk may read. That can be more than it writes, because a merged part may be mostly copied already.
     pub(crate) read: Size,
-    /// What it is expected to write.
+    /// The most that a chunk may be expected to write.
     pub(crate) written: Size,
-    /// No part is sliced, however large it is.
+    /// If this is set, a part is never split between chunks, however large it is.
     pub(crate) whole_parts: bool,
 }
 
@@ -95,13 +96,13 @@ impl Limit {
 }
 
 impl Chunk {
-    /// Everything between the watermarks and `goal`.
+    /// Gives one chunk with all blocks that are not copied yet, up to each partition's block in `goal`.
     pub(crate) fn all(group: &Group, goal: &Ends) -> Self {
         let ranges = goal.iter().map(|(id, end)| (id.clone(), group.watermark(id).end..*end));
         Self { ranges: ranges.filter(|(_, range)| !range.is_empty()).collect(), ..Self::default() }
     }
 
-    /// The first rows of that: whole parts, or one slice of a part that is too large.
+    /// Gives the next chunk on the way to `goal` that fits `limit`: whole parts, or a range of the rows of one part that is too large.
     pub(crate) fn next(group: &Group, source: &Parts, goal: &Ends, unit: Unit, limit: Limit) -> Option<Self> {
         if let Some(sliced) = &group.sliced {
             let part = sliced.part_in(source)?;
@@ -116,7 +117,8 @@ impl Chunk {
                 let rows_max = limit.rows_of(part, source, group.watermark(&id));
                 let blocks = range.start..range.end.min(part.max_block + 1);
                 let own_load = scaled(FULL, part.rows, rows_max);
-                // A large part would otherwise wait for ever behind a partition that always has a few new rows.
+                // Give up a mostly empty chunk in favour of a large part. That part would otherwise wait for ever behind a partition
+                // that always has a few new rows.
                 if load < FULL / 2 && load + own_load > FULL && !chunk.ranges.contains_key(&id) {
                     chunk.ranges.clear();
                     load = 0;
@@ -144,7 +146,7 @@ impl Chunk {
         self.ranges.iter().flat_map(|(id, range)| source.within(id, range))
     }
 
-    /// About how many of its rows are not copied yet.
+    /// Estimates how many rows of this chunk are not copied yet.
     pub(crate) fn new_rows(&self, group: &Group, source: &Parts) -> u64 {
         let each = self
             .ranges
@@ -153,7 +155,8 @@ impl Chunk {
         each.sum::<u64>().min(self.slice.as_ref().map_or(u64::MAX, |it| it.offsets.end - it.offsets.start))
     }
 
-    /// Whether the target still has these rows apart from all others. Then it had when they were read.
+    /// Whether merges have kept this chunk's rows separate from all other rows of the source. If so, they were also separate when the
+    /// INSERT read them.
     pub(crate) fn is_intact(&self, source: &Parts, unit: Unit) -> bool {
         let has_part = |slice: &Slice| self.parts(source).any(|part| part.rows_id() == slice.part.rows_id());
         let has_borders = |(id, range): (&String, &Range<u64>)| {
@@ -162,7 +165,8 @@ impl Chunk {
         self.slice.as_ref().is_none_or(has_part) && self.ranges.iter().all(has_borders)
     }
 
-    /// Moves the watermarks past the proved chunk. `source` has the parts from before the copy.
+    /// Records this chunk as copied and verified, by advancing the position of each of its partitions. `source` has the parts from
+    /// before the copy.
     pub(crate) fn commit(&self, group: &mut Group, source: &Parts, candidate: &Parts) {
         for (id, range) in &self.ranges {
             let before = group.watermark(id);
@@ -187,7 +191,8 @@ impl Chunk {
     }
 }
 
-/// Whether the copy can tell the rows below this block from the others.
+/// Whether a query can still separate the partition's rows below this block number from the later ones. A merge across the block can
+/// make that impossible.
 pub(crate) fn is_border(source: &Parts, id: &str, block: u64, unit: Unit) -> bool {
     match unit {
         Unit::Block => true,
@@ -196,20 +201,21 @@ pub(crate) fn is_border(source: &Parts, id: &str, block: u64, unit: Unit) -> boo
     }
 }
 
-/// The highest border up to this block.
+/// Gives the highest block number up to `block` at which a chunk may end, by [`is_border`]. Gives 0 if there is none.
 pub(crate) fn border_below(source: &Parts, id: &str, block: u64, unit: Unit) -> u64 {
     let ends = source.within(id, &(0..block)).iter().map(|part| block.min(part.max_block + 1));
     ends.rev().find(|end| is_border(source, id, *end, unit)).unwrap_or(0)
 }
 
-/// For each partition, the end of its parts below the first block that an insert has not committed.
+/// Gives the block number up to which each partition is safe to copy: the end of its last part below the first block of an insert that
+/// has not committed yet.
 pub(crate) fn committed(source: &Parts, uncommitted: &Ends) -> Ends {
     let is_below =
         |part: &&Part| uncommitted.get(&part.partition).is_none_or(|first| part.max_block < *first);
     source.list.iter().filter(is_below).map(|part| (part.partition.clone(), part.max_block + 1)).collect()
 }
 
-/// What is not copied yet. It is an estimate where merges remove rows, but 0 only if nothing is left.
+/// Gives the amount of data that is not copied yet. It is an estimate where merges remove rows, but 0 only if nothing is left.
 pub(crate) fn left(group: &Group, source: &Parts) -> Size {
     let mut left = Size::default();
     for (id, now) in uncopied(group, source) {

@@ -2,7 +2,7 @@
 
 use crate::sql::data_type::Type;
 
-/// Their states finalize to the same value after they are written and read again.
+/// The aggregate functions whose states still finalize to the same value after they are written and read again.
 const STABLE_STATES: [&str; 11] =
     ["count", "sum", "avg", "min", "max", "any", "anyLast", "argMin", "argMax", "uniq", "uniqExact"];
 
@@ -12,7 +12,7 @@ pub struct Column {
     pub data_type: String,
     /// `system.columns.default_kind`.
     pub kind: String,
-    /// Empty if it has none.
+    /// The column's default expression, or an empty string if it has none.
     pub default: String,
 }
 
@@ -21,7 +21,7 @@ impl Column {
         !self.is_alias() && !self.is_ephemeral()
     }
 
-    /// Whether a copy of a value has the same hash. For most aggregate states it has not.
+    /// Whether a value of this column has the same hash after it is copied. That is not so for most aggregate states.
     pub fn has_stable_value(&self) -> bool {
         let data_type = Type::parse(&self.data_type);
         !data_type.text.contains("AggregateFunction(")
@@ -31,7 +31,7 @@ impl Column {
                 .is_some_and(|it| STABLE_STATES.contains(&it.trim_end_matches("If")))
     }
 
-    /// Whether an INSERT without a column list fills it.
+    /// Whether an INSERT without a column list fills this column.
     pub(super) fn is_ordinary(&self) -> bool {
         self.is_stored() && self.kind != "MATERIALIZED"
     }

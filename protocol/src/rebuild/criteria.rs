@@ -1,4 +1,5 @@
-//! Y-15: what is compared between the two tables. They are at different points of their merges, so that is only what no merge changes.
+//! Decides what is compared between the old and the new table. One may have merged rows that the other has not merged yet, so only
+//! values that no merge changes can be compared (Y-15).
 
 use super::aggregates::{adds_up, is_state, named_by, over_rows, plain};
 use super::column::Column;
@@ -11,49 +12,55 @@ use crate::sql::data_type::{Kind, Type};
 use crate::sql::quoting::identifier;
 use crate::sql::values::{canonical, has_floats};
 
-/// Their results do not depend on the order of merges, apart from the rounding of floats.
+/// The aggregate functions whose results do not depend on the order of merges, apart from the rounding of floats.
 const UNORDERED: [&str; 7] = ["min", "max", "uniq", "uniqexact", "groupbitand", "groupbitor", "groupbitxor"];
 const HOUR_SECONDS: u64 = 3_600;
-/// A row that expires this many hours after the start of the rebuild, or never, is always compared.
+/// The comparison groups rows by the hour of their TTL deadline, counted from the start of the rebuild. This last hour also takes all
+/// rows that expire later or never, and they are always compared.
 pub const LAST_HOUR: u64 = 10_000;
 
 /// What the comparison of the target with the candidate looks at.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Criteria {
-    /// The TTLs that both tables can evaluate, over the columns of each.
+    /// The TTL rules that can be evaluated on both tables, written once over the columns of each. The comparison leaves out the rows
+    /// that they delete soon.
     pub expiry: Both<Vec<Expiry>>,
-    /// The target's TTLs among them, over the candidate's columns. They can leave the candidate with rows that the target has lost.
+    /// The old table's TTL rules, written over the new table's columns. They select rows that the old table may have deleted, but that
+    /// the new table still has.
     pub target_expiry: Vec<Expiry>,
-    /// The candidate may keep such rows for good.
+    /// The new table's TTL may keep a row for longer than the old table's does, or for ever.
     pub(crate) outlives_target: bool,
-    /// The TTLs of each table of a rebuild, all over the target's columns.
+    /// Each table's own TTL rules. Both lists are written over the old table's columns.
     pub own_expiry: Both<Vec<Expiry>>,
-    /// It is 0 if release 0.1.4 has computed the same sums. That release hashed -0 unlike 0, and took a deadline of 0 for a past one.
+    /// The version of the checksum formula, so that a stored checksum is only compared with one of the same formula. It is 0 if release
+    /// 0.1.4 gives the same checksums. That release hashed -0 unlike 0, and took a TTL deadline of 0 for a past one.
     pub(crate) revision: u32,
-    /// The candidate merges the rows that agree in these values.
+    /// The new table's sorting key and partition key, as SQL over each table. The new table merges the rows that agree in these values.
     pub identity: Both<Vec<String>>,
     /// The target's partition key, as far as the candidate has its columns.
     pub old_partition_key: Both<Vec<String>>,
     pub content: Content,
-    /// FINAL on the target would not merge its rows as the candidate does, so both tables are grouped by the new identity.
+    /// FINAL on the old table would not merge rows as the new table does, so the comparison uses GROUP BY the new keys on both tables.
     pub regroups: bool,
-    /// Rows that the target keeps apart may have one identity in the candidate.
+    /// Rows that the old table keeps apart may have the same keys in the new table, and merge there.
     pub(crate) may_join: bool,
-    /// All that is compared is exact sums, whose totals over the parts of each table no merge changes.
+    /// Every compared column is an exact sum. Merges do not change its total, so each table can be added up part by part, without
+    /// FINAL.
     pub(crate) has_only_sums: bool,
     pub(crate) columns_left_out: Vec<String>,
-    /// A lost row can change a column that is left out, and nothing else. Only the query log then shows a part that was dropped.
+    /// The comparison can miss a lost row, because that may change only columns that are not compared. Only `system.query_log` then
+    /// shows that a part was dropped.
     pub(crate) needs_the_log: bool,
 }
 
-/// What is compared of the rows with one identity.
+/// What is compared for each set of rows with the same sorting key and partition.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub enum Content {
-    /// The row that merges keep, and in a MergeTree every row.
+    /// The whole row that merges keep is compared. In a plain MergeTree, that is every row.
     #[default]
     Row,
-    /// Only that there is a row, because either of them may win.
+    /// Only the presence of the key is compared, because the two tables may keep different rows for it.
     Presence,
     Aggregates(Vec<Aggregate>),
 }
@@ -63,10 +70,10 @@ pub enum Content {
 #[non_exhaustive]
 pub struct Aggregate {
     pub column: Column,
-    /// The aggregate function that gives this value.
+    /// The aggregate function that computes the column's merged value from several rows.
     pub function: String,
     pub is_state: bool,
-    /// It is a sum or a count.
+    /// The function is a sum or a count.
     pub adds_up: bool,
     /// How far two floats may differ, in parts per million. It is 0 for an exact value.
     pub error: u32,
@@ -79,9 +86,10 @@ impl Criteria {
         let has_another_version =
             old.merges_rows() && !mapping.is_same_argument(old.version(), new.version());
         let mut aggregates = Aggregate::all(new);
-        // Without Deduplication, and for rows that collapse, the scans rule out that identities are joined.
+        // Rows with different old keys can merge only if `Deduplication` is accepted and the engine is not a collapsing one. Otherwise
+        // a check of the keys fails the rebuild first.
         let joins = deduplicates && may_join && new.sign().is_none();
-        // A Float32 sum of many joined rows drifts beyond any tolerance.
+        // If rows with different old keys merge, their Float32 sum drifts beyond any tolerance, so it is not compared.
         aggregates.retain(|it| is_copied(&it.column) && (it.error <= 1 || !joins));
         let mut is_widened = false;
         for aggregate in &mut aggregates {
@@ -133,7 +141,8 @@ impl Criteria {
         }
     }
 
-    /// The results of a view are compared with what the proofs have read, so only what adds up over the candidate's parts counts.
+    /// Gives the criteria for one view of a backfill. The new table is compared with checksums that were added up during the copy, so
+    /// only totals that no merge changes can be used.
     pub(super) fn of_view(source: &Side, new: &Side) -> Self {
         let sums = Aggregate::lasting_sums(new);
         let needs_the_log = new.merges_rows() && sums.is_empty();
@@ -153,7 +162,8 @@ impl Criteria {
 impl Content {
     fn has_only_sums(&self, mapping: &Mapping) -> bool {
         let Self::Aggregates(all) = self else { return false };
-        // A weighted sum has only as many bits as its column, and with few it could miss a difference.
+        // The checksum multiplies each value by a hash of its key, and has only as many bits as the column. With 8 or 16 bits it could
+        // miss a difference.
         let is_narrow =
             |column: &Column| ["Int8", "Int16", "Bool"].iter().any(|it| column.data_type.contains(it));
         let is_unchanged =
@@ -182,7 +192,7 @@ impl Aggregate {
         table.columns.iter().filter(|it| table.combines(it)).filter_map(Self::of).collect()
     }
 
-    /// The columns whose totals over all parts no merge changes.
+    /// Gives the exact sum and count columns whose totals over the whole table no merge changes.
     pub(super) fn lasting_sums(table: &Side) -> Vec<Self> {
         let expires_together = expires_by_key(table, &table.expiry);
         Self::all(table).into_iter().filter(|it| it.adds_up && it.error == 0 && expires_together).collect()
@@ -210,7 +220,8 @@ fn rounding_error(column: &Column) -> u32 {
     errors.iter().find(|(name, _)| column.data_type.contains(name)).map_or(0, |(_, error)| *error)
 }
 
-/// Whether the rows of one identity expire together. Otherwise a merge moves a sum to another hour of expiry.
+/// Whether rows with the same keys always expire together under these TTL rules. Otherwise a merge can change when a summed value
+/// expires.
 fn expires_by_key(table: &Side, rules: &[Expiry]) -> bool {
     let identity = unsorted_identity(table);
     rules.iter().flat_map(|it| [&it.at, &it.condition]).all(|it| table.follows_from(it, &identity))
@@ -220,7 +231,8 @@ fn unsorted_identity(table: &Side) -> Vec<String> {
     table.identity().iter().map(|it| it.trim_end_matches(" DESC").to_owned()).collect()
 }
 
-/// Merges take -0 for 0, and a sparse part stores it so.
+/// Gives the table's keys as SQL for hashing. A float key of -0 becomes 0, because merges treat the two as equal and a sparse part
+/// stores -0 as 0.
 fn hashed_identity(table: &Side) -> Vec<String> {
     let hashed = |element: String| match bare(&element).and_then(|name| table.column(&name)) {
         Some(column) if has_floats(&column.data_type) => canonical(&element, &column.data_type),
@@ -229,8 +241,8 @@ fn hashed_identity(table: &Side) -> Vec<String> {
     unsorted_identity(table).into_iter().map(hashed).collect()
 }
 
-/// Gives the TTLs of both tables, and those of the target alone over the candidate's columns. If the candidate lacks a column of the
-/// target's TTL, a row that this TTL deletes counts as a difference.
+/// Gives the TTL rules of both tables over the columns of each, and then those of the old table alone over the new table's columns. A
+/// rule is left out if the new table lacks one of its columns, so a row that it deletes counts as a difference.
 fn shared_expiry(mapping: &Mapping) -> (Both<Vec<Expiry>>, Vec<Expiry>) {
     let mut of_target = Vec::new();
     let mut both = Both { old: Vec::new(), new: mapping.new.expiry.clone() };
@@ -247,18 +259,19 @@ fn shared_expiry(mapping: &Mapping) -> (Both<Vec<Expiry>>, Vec<Expiry>) {
     (both, of_target)
 }
 
-/// Sums are kept by the hour in which their rows expire, counted from the start of the rebuild and rounded down to one of these.
-/// The steps grow by a quarter, so that a part has few sums.
+/// Gives the buckets, in hours since the start of the rebuild, by which checksums are kept so that expired rows can be left out later.
+/// A row counts in the last bucket before its TTL deadline. The steps grow by a quarter, so that a part has few buckets.
 pub fn hours() -> impl Iterator<Item = u64> {
     std::iter::successors(Some(0), |hour| (*hour < LAST_HOUR).then(|| LAST_HOUR.min(hour + 1.max(hour / 4))))
 }
 
-/// No TTL can have deleted the rows from this hour on.
+/// Gives the first hour, counted from the start of the rebuild, whose rows cannot have reached their TTL deadline yet.
 pub(crate) fn first_unexpired_hour(started_seconds: u64, now_seconds: u64) -> u64 {
     LAST_HOUR.min(now_seconds.saturating_sub(started_seconds) / HOUR_SECONDS + 1)
 }
 
-/// The comparison leaves out a further hour, so that its sums still hold for the audit.
+/// Gives the first hour of expiry whose rows are compared. Rows that expire within the next hour are left out too, so that the
+/// checksums still hold when the old table is checked again after the switch.
 pub(crate) fn first_compared_hour(started_seconds: u64, now_seconds: u64) -> u64 {
     first_unexpired_hour(started_seconds, now_seconds + HOUR_SECONDS)
 }

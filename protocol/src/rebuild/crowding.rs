@@ -1,4 +1,4 @@
-//! Y-19: whether the new table has so many parts that it would delay or refuse inserts.
+//! Checks whether the new table has so many parts that it would delay or refuse inserts (Y-19).
 
 use super::chunk::{Size, scaled};
 use super::storage::{Storage, start_merges};
@@ -18,7 +18,7 @@ const TOTAL: &str = "max_parts_in_total";
 /// The copy writes parts of up to this size.
 const NEW_PART: Size = Size { rows: 1 << 20, bytes: 128 << 20 };
 
-/// Gives the table's own value, or else the server's. The value 0 turns a limit off.
+/// Gives the table's own value of a part limit, or else the server's default. The value 0 turns a limit off.
 fn limit(storage: &Storage, table: &Table, name: &str) -> u64 {
     let own = settings(&table.engine_full).get(name).and_then(|it| it.trim_matches('\'').parse().ok());
     own.or(storage.part_limits.get(name).copied()).filter(|it| *it > 0).unwrap_or(u64::MAX)
@@ -28,13 +28,13 @@ fn limit_of_a_partition(storage: &Storage, table: &Table) -> u64 {
     limit(storage, table, DELAY).min(limit(storage, table, THROW))
 }
 
-/// It fails if the candidate has nearly as many parts as its limits allow, or in the pause if it has as many. The copy itself
-/// ignores the limit of a partition, so that counts only once it has caught up.
+/// Fails if the new table has nearly as many parts as its limits allow. While inserts are paused, it fails only at the limit itself.
+/// The copy's INSERTs ignore the limit per partition, so that limit counts only once the copy has caught up.
 pub(crate) fn check(storage: &Storage, candidate: &Table, stage: Stage) -> Result<(), Finding> {
     let all = &candidate.parts.list;
     let (all_bytes, large_bytes) = (Size::of(all.iter()).bytes, limit(storage, candidate, LARGE_PART));
     let partitions = all.chunk_by(|one, next| one.partition == next.partition);
-    // The server exempts a partition of large parts.
+    // ClickHouse does not limit the parts of a partition whose average part exceeds `max_avg_part_size_for_too_many_parts`.
     let limited = partitions.clone().filter(|parts| {
         let on_disk = scaled(Size::of(parts.iter()).bytes, storage.candidate_bytes(), all_bytes);
         stage != Stage::Copying && on_disk / (parts.len() as u64) < large_bytes
@@ -65,13 +65,14 @@ pub(crate) fn check(storage: &Storage, candidate: &Table, stage: Stage) -> Resul
     Ok(())
 }
 
-/// This much of a limit leaves room for the parts of the pause, and for the first inserts after it.
+/// Gives 80% of a part limit. The rest is room for the parts that are copied while inserts are paused, and for the first inserts after
+/// the switch.
 fn nearly(limit: u64) -> u64 {
     scaled(limit, 4, 5)
 }
 
-/// It fails if the copy would leave too many parts on a volume where they never merge. A new partition has `per_mille` rows for
-/// a thousand in an old one.
+/// Fails if the copy would leave too many parts on a volume with `prefer_not_to_merge`. `per_mille` is the number of rows in a new
+/// partition for each 1,000 in an old one.
 pub(crate) fn foresee(
     storage: &Storage,
     candidate: &Table,

@@ -1,4 +1,4 @@
-//! Y-1: which dictionaries `spec.columns` may read.
+//! Decides which dictionaries the expressions in `spec.columns` may read (Y-1).
 
 use super::expression::reads;
 use super::mapping::{Mapping, Source, invalid_expression};
@@ -28,7 +28,7 @@ pub(super) fn of(mapping: &Mapping) -> Result<BTreeSet<TableName>, Finding> {
         let refused = |why: &str| invalid_expression(&inserted.column.name, why);
         let named =
             named_in(expression).ok_or_else(|| refused("it must name each dictionary as 'database.name'"))?;
-        // The column may also feed the default of another.
+        // Look through defaults too: the expression may reach a key, version or sign column as the input of its default.
         let decides = deciding.iter().any(|it| mapping.on_old(&identifier(&it.name)).contains(expression));
         if new.merges_rows() && decides && !named.is_empty() {
             return Err(refused(
@@ -40,7 +40,8 @@ pub(super) fn of(mapping: &Mapping) -> Result<BTreeSet<TableName>, Finding> {
     Ok(all)
 }
 
-/// Gives `None` unless each lookup has the whole name of its dictionary as a literal.
+/// Gives the dictionaries that the expression reads, or `None` unless each `dict…` call names its dictionary as a literal
+/// `'database.name'`.
 fn named_in(expression: &str) -> Option<Vec<TableName>> {
     let (tokens, mut all) = (tokenize(expression)?, Vec::new());
     for at in 0..tokens.len() {

@@ -1,26 +1,29 @@
-//! Y-11, Y-13, Y-15: divides a query that groups many rows into several, each of which has all rows of its keys.
+//! Splits a GROUP BY over many rows into several smaller queries, so that all rows of a key are in the same query (Y-11, Y-13, Y-15).
 //!
-//! The primary index narrows a query to its range of the sorting key, so all ranges together read a table once. What no range
-//! divides is read several times, each time for a share of the keys' hashes.
+//! Each query gets a range of the sorting key, which the primary index finds, so all queries together read the table once. A range that
+//! is still too large is read several times, each time for a *share* of the keys, chosen by their hash.
 
 use super::chunk::scaled;
 use super::expression::reads;
 use super::mapping::{Inserted, Mapping};
 use super::side::Side;
 
-/// Each share reads all rows of its range. Beyond this number the shares grow, and spill more to disk.
+/// A key range is split by hash into at most this many queries, because each of them reads the whole range. Beyond that, each query
+/// groups more rows and spills more to disk.
 const SHARES_MAX: u64 = 8;
-/// A border has at most so many elements of the sorting key.
+/// The bounds of a key range use at most this many leading elements of the sorting key.
 const ELEMENTS_MAX: usize = 4;
-/// The borders are chosen among about so many sampled keys.
+/// The bounds of the key ranges are chosen from a sample of about this many keys.
 pub(crate) const SAMPLES: u64 = 1_000;
 
-/// The keys that one query looks at.
+/// The subset of a table's keys that one query checks, when a large check is split into several queries.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Keys {
-    /// The query keeps these keys in memory, and the primary index finds their rows.
+    /// The keys of the rows that are about to be copied. The query keeps them in memory, and the primary index finds the other rows
+    /// with these keys.
     OfNewRows,
-    /// The query keeps only their hashes in memory, and reads the keys of all rows once.
+    /// The keys of the rows that are about to be copied, if they are too many for memory. The query keeps only their hashes, and reads
+    /// the keys of all rows once.
     OfManyNewRows,
     Share {
         range: KeyRange,
@@ -29,17 +32,18 @@ pub enum Keys {
     },
 }
 
-/// The rows that are not below `from`, and are below `until`. So neighbouring ranges leave no row between them.
+/// A range of the sorting key that includes `from` and excludes `until`, so neighbouring ranges leave no row between them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub struct KeyRange {
-    /// These are the first elements of the sorting key, as SQL.
+    /// The leading elements of the sorting key to which the bounds apply, as SQL.
     pub elements: Vec<String>,
     pub from: Option<Border>,
     pub until: Option<Border>,
 }
 
-/// The values of the first elements of a sorting key. Each is its text in hexadecimal digits.
+/// One bound of a key range: a value for each leading element of the sorting key. Each value is converted to text and encoded in
+/// hexadecimal.
 pub type Border = Vec<String>;
 
 impl Keys {
@@ -47,7 +51,7 @@ impl Keys {
         Self::first_of(1)
     }
 
-    /// The first of so many shares of all keys.
+    /// Splits all keys by hash into `shares` sets, and gives the first set.
     pub(crate) fn first_of(shares: u64) -> Self {
         Self::Share { range: KeyRange::default(), share: 0, shares }
     }
@@ -56,7 +60,7 @@ impl Keys {
         matches!(self, Self::Share { .. })
     }
 
-    /// It is `None` if the query reads all rows.
+    /// Gives the range of the sorting key to which the query is limited, or `None` if it has no such limit.
     pub fn range(&self) -> Option<&KeyRange> {
         match self {
             Self::Share { range, .. } if range.from.is_some() || range.until.is_some() => Some(range),
@@ -65,10 +69,10 @@ impl Keys {
     }
 }
 
-/// Rows that have to be grouped by a key.
+/// The size of a GROUP BY that may have to be split into several queries.
 #[derive(Debug, Clone)]
 pub(crate) struct Grouping {
-    /// The rows of a group agree in these first elements of the sorting key.
+    /// The leading elements of the sorting key in which all rows of a group agree. A split by their ranges keeps each group whole.
     pub(crate) elements: Vec<String>,
     pub(crate) rows: u64,
     /// One query should group about so many rows at most.
@@ -104,13 +108,14 @@ impl Grouping {
     }
 }
 
-/// The first elements of a table's sorting key, as far as rows that agree in `key` agree in them.
+/// Gives the leading elements of the table's sorting key that are equal for all rows with the same `key`.
 pub(crate) fn leading_elements(table: &Side, key: &[String]) -> Vec<String> {
     let is_shared = |it: &&String| !it.ends_with(" DESC") && table.follows_from(it, key);
     table.sorting_key.iter().take(ELEMENTS_MAX).take_while(is_shared).cloned().collect()
 }
 
-/// The same for the target, as far as the candidate has their columns unchanged. `key` is over the target's columns.
+/// Like [`leading_elements`] for the old table, but stops at the first element whose columns the new table does not store unchanged.
+/// `key` is over the old table's columns.
 pub(crate) fn unchanged_elements(mapping: &Mapping, key: &[String]) -> Vec<String> {
     let is_unchanged = |element: &String| {
         let mut columns = reads(element, &mapping.old.columns).into_iter();
@@ -123,7 +128,8 @@ fn is_stored_unchanged(inserted: &Inserted) -> bool {
     inserted.is_unchanged() && inserted.column.is_stored()
 }
 
-/// The same, as far as the candidate's sorting key begins with them too. A range of these narrows both tables.
+/// Like [`unchanged_elements`], but only as far as the new table's sorting key begins with the same elements. The primary indexes of
+/// both tables can find a range of these.
 pub(crate) fn common_elements(mapping: &Mapping, key: &[String]) -> Vec<String> {
     let both = unchanged_elements(mapping, key).into_iter().zip(&mapping.new.sorting_key);
     both.take_while(|(old, new)| old == *new).map(|(old, _)| old).collect()

@@ -1,11 +1,12 @@
-//! Y-8, Y-15: what the deadlines that parts store say about the rows that a TTL deletes.
+//! Uses the TTL deadlines that ClickHouse stores with each part to tell expired rows from lost ones (Y-8, Y-15).
 
 use crate::observation::parts::{Part, PartFacts, Parts, RowsId};
 use crate::record::rebuild::ExpiringPart;
 
-/// A seal names the parts that expire within this time.
+/// At the switch, the Keeper record lists the old table's parts that expire within this time, so that their removal is not taken for
+/// data loss.
 const SEALED_SECONDS: u64 = 86_400;
-/// All seals of one record name at most so many parts.
+/// The Keeper record lists at most this many expiring parts, for all shards together.
 const SEALED_PARTS_MAX: usize = 1_000;
 
 /// Whether the server keeps a row of this part beyond the deadline that the table's TTL gives it. That happens after the TTL was
@@ -14,7 +15,8 @@ pub(crate) fn keeps_longer(part: &Part, deadline_seconds: u64) -> bool {
     part.first_expiry_seconds == 0 || deadline_seconds < part.first_expiry_seconds
 }
 
-/// Chooses the parts for the seal of one of these groups, the first to expire first.
+/// Chooses the parts that a TTL will soon drop, the earliest first, for the Keeper record to list at the switch. `groups` is the number
+/// of shards that share the room in the record.
 pub(crate) fn expiring_parts(table: &Parts, now_seconds: u64, groups: usize) -> Vec<ExpiringPart> {
     let mut parts = Vec::new();
     for part in table.list.iter().filter(|it| (1..now_seconds + SEALED_SECONDS).contains(&it.expires_seconds))
@@ -31,7 +33,8 @@ pub(crate) fn expiring_parts(table: &Parts, now_seconds: u64, groups: usize) -> 
     parts
 }
 
-/// Gives the parts that the table would have if its TTL had dropped none of these.
+/// Gives the table's parts, plus those in `sealed` that are gone and whose TTL deadline has passed. The result can be compared with the
+/// parts at the switch.
 pub(crate) fn with_expired_parts(table: &Parts, sealed: &[ExpiringPart], now_seconds: u64) -> Parts {
     let mut all = table.clone();
     for ExpiringPart { partition, part, mutation, expires_seconds } in sealed {
@@ -55,7 +58,7 @@ pub(crate) fn with_expired_parts(table: &Parts, sealed: &[ExpiringPart], now_sec
 mod tests {
     use super::*;
 
-    /// Each part has a partition, a block and the time at which it expires.
+    /// Builds a table from parts, each given as its partition, its block number and the time at which it expires.
     fn table(parts: &[(&str, u64, u64)]) -> Parts {
         let mut table = Parts::default();
         for &(id, block, expires_seconds) in parts {

@@ -4,11 +4,12 @@ use super::column::Column;
 use crate::sql::parse::{Token, split_list, tokenize};
 use crate::sql::quoting::identifier;
 
-/// A table's name may stand for the set on their right.
+/// The IN operator and its function forms. Their right side may be the name of a table.
 const SET_TESTS: [&str; 8] =
     ["in", "notIn", "globalIn", "globalNotIn", "nullIn", "notNullIn", "globalNullIn", "globalNotNullIn"];
 
-/// Every word that is not the name of a function. Keywords and the parameters of lambdas are among them.
+/// Gives every word of the expression that is not the name of a function. Besides columns, that includes keywords and the parameters of
+/// lambdas.
 pub(crate) fn names(expression: &str) -> Vec<String> {
     let tokens = tokenize(expression).unwrap_or_default();
     let name = |(at, token): (usize, &Token)| match token {
@@ -40,7 +41,8 @@ pub(super) fn bare(expression: &str) -> Option<String> {
     }
 }
 
-/// The expression with these values for these names. A lambda binds them, because a mutation can have no subquery.
+/// Gives SQL that evaluates the expression with each name replaced by its value. It binds them with a lambda, because a mutation can
+/// have no subquery.
 pub(super) fn bind(expression: &str, mut values: Vec<(&str, String)>) -> String {
     if let Some((_, value)) = values.iter().find(|(name, _)| bare(expression).as_deref() == Some(name)) {
         return value.clone();
@@ -54,9 +56,10 @@ pub(super) fn bind(expression: &str, mut values: Vec<(&str, String)>) -> String 
     format!("arrayMap(({names}) -> ({expression}), {arrays})[1]")
 }
 
-/// Why a text is not one expression over one row. Only a server knows whether its functions are deterministic.
+/// Says why the text is not a single SQL expression over one row, or gives `None` if it is one. Whether its functions are deterministic
+/// is left for a server to judge.
 pub(super) fn objection(expression: &str, columns: &[Column]) -> Option<&'static str> {
-    // A comment at the end would swallow the bracket.
+    // Append a bracket to detect a trailing SQL comment, which would swallow whatever follows the expression in a statement.
     let tokens = tokenize(&format!("{expression})")).unwrap_or_default();
     let is_foreign =
         |token: &Token| matches!(token, Token::Symbol(it) if "#$;{".contains(*it) || !it.is_ascii());

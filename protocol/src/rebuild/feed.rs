@@ -8,61 +8,65 @@ use super::side::Expiry;
 use crate::sql::parse::TableName;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The way of a source's rows into the candidate.
+/// One materialized view of a backfill: how the rows of its source table become rows of the new table.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Feed {
     pub(crate) view: TableName,
-    /// How the ids of its partitions begin.
+    /// The prefix that the source's partition ids have in the Keeper record, such as `0/`.
     pub prefix: String,
     pub query: Query,
-    /// These conditions fail the copy if a total of the query does not fit its column.
+    /// SQL conditions that throw an error, and so fail the copy, if a total of the view's query does not fit its column.
     pub guards: Vec<String>,
-    /// After each chunk, these sums of the candidate must still fit their columns.
+    /// The new table's summed columns of 32 bits or fewer. After each INSERT of the copy, a query checks that merges will not overflow
+    /// them.
     pub narrow_sums: Vec<NarrowSum>,
-    /// The unsigned columns among those from which a view may subtract. Their sums must fit the signed type.
+    /// The unsigned summed columns to which a view may add negative amounts. Their sums must fit the signed type of the same width.
     pub(super) signed_sums: Vec<String>,
-    /// The source's columns that the query reads, and `*` leaves out.
+    /// The source's columns that the query reads, but that `SELECT *` leaves out, such as MATERIALIZED and ALIAS ones.
     pub computed: Vec<String>,
-    /// The stored columns of the source on which its result can depend.
+    /// The stored columns of the source on which the view's result can depend.
     pub inputs: Vec<Column>,
     pub expiry: Vec<Expiry>,
     pub merged: Merged,
-    /// The candidate's columns that get the time of the backfill.
+    /// The new table's columns that are filled from `now()` or the like, and so get the time of the backfill.
     pub stamped: Vec<String>,
     /// The candidate's columns whose values depend on how rows are split into inserts.
     pub(super) splits: BTreeMap<String, Split>,
     pub(super) groups_rows: bool,
-    /// The result for a row depends on the other rows of its insert, so the view gets whole parts.
+    /// The view's result for a row depends on the other rows of the same insert, so the copy never splits a part between two INSERTs.
     pub(crate) relates_rows: bool,
-    /// Selects the results that belong to no kept partition.
+    /// A SQL condition that selects the view's result rows outside of `keepPartitions`.
     pub is_recomputed: String,
-    /// Of the query, and of the defaults that it leaves to the candidate. Only a server knows whether they are deterministic.
+    /// The functions that the view's query calls, and those in the defaults of the columns that it does not fill. A server has to
+    /// confirm that they are deterministic.
     pub(crate) functions: BTreeSet<String>,
-    /// The tables that the backfill's views join, unless this view joins none.
+    /// The tables that any view of the backfill reads besides its source, as in a JOIN. It is empty if this view reads none of them.
     pub(crate) lookups: Vec<TableName>,
-    /// The time zone of the `rebuildUser` and those of the source's writers.
+    /// The time zones of the `rebuildUser` and of the clients that insert into the source. The view must give the same result in all of
+    /// them.
     pub(crate) zones: BTreeSet<String>,
 }
 
-/// What merges do to the rows of a source.
+/// What merges do to the rows of a view's source table.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Merged {
     Never,
-    /// They combine the rows of a key, and the totals of these columns stay the same.
+    /// Merges combine the rows of a key, and the totals of these columns stay the same.
     Summed(Vec<Aggregate>),
-    /// The target replaces the same rows as the source. So it does no harm if a row passes the view twice.
+    /// The source and the view's target are ReplacingMergeTree tables that replace the same rows. So it does no harm if a row passes
+    /// the view twice.
     Mirrored,
-    /// Nothing adds up to the same total after a merge.
+    /// Merges change the rows, and no column is known to keep its total.
     Otherwise,
 }
 
-/// What another split of the same rows into inserts does to a column.
+/// How a column of a view's target changes if the same source rows arrive in differently sized inserts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Split {
-    /// It has the same values.
+    /// The column gets the same values.
     Same,
-    /// It has other values, and this function gives the same total over them.
+    /// The column gets other values, but this aggregate function gives the same total over them.
     Total(String),
     Changed,
 }

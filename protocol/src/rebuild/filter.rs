@@ -1,4 +1,4 @@
-//! Y-18: which conditions `spec.where` may have.
+//! Checks the condition in `spec.where`, which selects the rows to copy (Y-18).
 
 use super::expression::{bare, objection, reads};
 use super::side::{Family, Side};
@@ -11,13 +11,13 @@ pub(crate) fn invalid(why: &str) -> Finding {
     Rule::Y18.blocks(ErrorCode::SpecInvalid, format!("where: {why}"))
 }
 
-/// It fails unless the condition selects the same rows of this table before and after any merge.
+/// Fails unless the condition selects the same rows of this table before and after any merge.
 pub(super) fn check(condition: &str, table: &Side) -> Result<(), Finding> {
     if let Some(why) = objection(condition, &table.columns) {
         return Err(invalid(&format!("{why}; give one condition over the columns of {}", table.name.table)));
     }
     let tokens = tokenize(condition).unwrap_or_default();
-    // An alias holds in the whole statement, so it would replace the values that are copied.
+    // An alias applies to the whole statement, so one with a column's name would replace the values that are copied.
     let hides_a_column =
         |pair: &[Token]| pair[0].is_word("AS") && !reads(&render(&pair[1..]), &table.columns).is_empty();
     if tokens.windows(2).any(hides_a_column) {
@@ -32,7 +32,7 @@ pub(super) fn check(condition: &str, table: &Side) -> Result<(), Finding> {
     let (key, allowed) = match table.family {
         Family::Plain => return Ok(()),
         Family::Summing | Family::Aggregating => (table.identity(), "the sorting key and the partition key"),
-        // A tombstone or a cancelling row may be in another partition than its row.
+        // The partition key is not allowed here, because a row that deletes or cancels another may be in a different partition.
         _ => (table.sorting_key.clone(), "the sorting key"),
     };
     let key = Vec::from_iter(key.iter().map(|it| it.trim_end_matches(" DESC").to_owned()));
@@ -49,7 +49,7 @@ pub(super) fn check(condition: &str, table: &Side) -> Result<(), Finding> {
     )))
 }
 
-/// Leaves out the calls that are elements of this key, such as `toDate(at)`.
+/// Removes from the tokens each function call that is itself an element of `key`, such as `toDate(at)`.
 fn without_calls(mut tokens: &[Token], key: &[String]) -> Vec<Token> {
     let mut rest = Vec::new();
     while let Some((first, after)) = tokens.split_first() {
@@ -64,7 +64,8 @@ fn without_calls(mut tokens: &[Token], key: &[String]) -> Vec<Token> {
     rest
 }
 
-/// Refuses a condition that is not deterministic. If it reads the clock, the message has it with this date in place of that.
+/// Gives the error for a condition that is not deterministic. If the condition calls `now()` or the like, the message suggests the same
+/// condition with `today` as a constant.
 pub(crate) fn unsteady(condition: &str, today: &str) -> Finding {
     let (date, time) = (format!("toDate('{today}')"), format!("toDateTime('{today} 00:00:00')"));
     let yesterday = format!("({date} - 1)");

@@ -5,7 +5,8 @@ use super::identity::Value;
 use super::side::Expiry;
 use std::collections::BTreeSet;
 
-/// Why a key loses history. An answer has its place in `ALL` instead of a hash.
+/// Why a backfill would lose data for a key of the old table. The check's query returns the reason as an index into `ALL`, in its hash
+/// column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, strum::Display)]
 pub enum Loss {
     #[strum(serialize = "the source has begun to expire")]
@@ -20,24 +21,26 @@ impl Loss {
     pub const ALL: [Self; 3] = [Self::Expiring, Self::Missing, Self::Shrunk];
 }
 
-/// How the target is compared with the candidate.
+/// The keys and totals by which a backfill compares the old table with the new one, to notice data that only the old table has.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct History {
-    /// The target's keys, as far as the candidate keeps them apart and no view aggregates them.
+    /// The elements of the old table's keys by which rows are grouped. An element is left out if the new table does not preserve it, or
+    /// if a view computes it from an aggregate or the clock.
     pub key: Vec<Value>,
     pub totals: Vec<Total>,
-    /// A merge removes a row whose sums are all 0.
+    /// The new table is a SummingMergeTree, whose merges remove a row if its sums are all 0.
     pub drops_zeros: bool,
     /// The TTLs of both tables, over the target's columns.
     pub expiry: Vec<Expiry>,
     pub kept: BTreeSet<String>,
-    /// The columns for which no total shows a loss.
+    /// The columns that are not compared, because no total over them would show lost rows.
     pub(crate) uncompared: Vec<String>,
     /// One of the totals is a sum or a count, which every lost row lowers.
     pub(crate) has_sum: bool,
 }
 
-/// A number over the rows of one key that further rows do not lower.
+/// An aggregate over the rows of one key that more rows do not lower, such as a count or a maximum. A lower value in the new table
+/// means that rows were lost.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Total {
     pub value: Value,

@@ -1,4 +1,5 @@
-//! Y-11: whether the candidate merges other rows than the target does. A row's *identity* is its partition and its sorting key.
+//! Checks whether the new table would merge other rows than the old one does. A row's *identity* is its partition and its sorting key:
+//! an engine such as ReplacingMergeTree merges the rows with the same identity (Y-11).
 //!
 //! The definitions show what could go wrong, and a [`Scan`] of the keys shows whether it does.
 
@@ -14,45 +15,49 @@ use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
 
-/// Their results do not depend on the width of their argument's type.
+/// The date functions whose result stays the same if their argument gets a wider type, such as DateTime64 for DateTime.
 const CALENDAR_FUNCTIONS: [&str; 4] = ["toYYYYMM (", "toYYYYMMDD (", "toYear (", "toDate ("];
 
-/// One value of a row, as SQL over each table.
+/// One value of a row, written once as SQL over the old table and once over the new one.
 pub type Value = Both<String>;
 
-/// A search for rows that the candidate would merge wrongly. Plain texts are SQL over a row of the target.
+/// A query that searches for rows which the new table would merge wrongly. An `identity` is a sorting key plus a partition key. Fields
+/// that are not a [`Value`] have SQL over the old table.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Scan {
-    /// Rows of two old identities have one new identity.
+    /// Finds rows that the old table keeps apart, but that have the same keys in the new table.
     Joined { identity: Both<Vec<String>> },
-    /// Such rows differ, and both have the highest version.
+    /// Finds different rows that get the same keys in the new table and share the highest version, so that either could survive a
+    /// merge.
     Tied { identity: Both<Vec<String>>, version: String },
-    /// The sums of such rows together exceed the type of one of these columns.
+    /// Finds rows that get the same keys in the new table, and whose sum would overflow one of these columns.
     Overflows { identity: Both<Vec<String>>, sums: Vec<NarrowSum> },
-    /// Y-14: the rows of a key on its right shard do not go on where those of one other shard have ended. A row that cancels a state
-    /// of that shard must repeat these values.
+    /// In the rebalance of a CollapsingMergeTree, finds a key whose rows on its destination shard do not continue the sequence of
+    /// states on one other shard. A row that cancels a state of that other shard must repeat the columns in `values` (Y-14).
     Unchained { identity: Both<Vec<String>>, sign: String, values: Vec<Column> },
-    /// A row that the target shows would be a tombstone.
+    /// Finds a row that is visible in the old table, but that the new table's `is_deleted` column would hide.
     Hidden { tombstone: String },
-    /// Rows with one old key differ in an element of the new keys, so that one no longer replaces the other.
+    /// Finds rows with the same old key that differ in an element of the new keys, so that one would no longer replace the other.
     Split { key: Vec<Value>, element: Value },
-    /// Rows with one old key differ in these elements, and do not cancel out. `keeps_twins`: unlike the target, the candidate
-    /// also keeps two equal rows of the same sign.
+    /// Finds rows with the same old key that would no longer cancel each other, because they differ in `elements`. With `keeps_twins`,
+    /// the new engine also keeps two equal rows of the same sign, which the old one does not.
     Uncancelled { key: Vec<Value>, elements: Vec<Value>, sign: Value, keeps_twins: bool },
-    /// Of the rows with one old key, the two version columns choose different ones.
+    /// Finds an old key for which the new version column would keep another row than the old version column does.
     Reordered { key: Vec<Value>, old_version: Value, new_version: Value },
-    /// Y-12: a view gives different rows with one key and the highest version, so the order of the inserts would decide.
+    /// Finds different rows, such as a view's results in a backfill, with the same key and the same highest version. The order of their
+    /// inserts would decide which one survives (Y-12).
     Unordered { key: Vec<Value>, version: Value },
 }
 
 impl Scan {
-    /// There is none if the candidate has no narrow sum.
+    /// Gives the scan for sums that would overflow, or `None` if the new table sums no column of 32 bits or fewer.
     pub(super) fn of_narrow_sums(mapping: &Mapping, identity: Both<Vec<String>>) -> Option<Self> {
         let sums = NarrowSum::all(&mapping.new, |it| mapping.on_old(&identifier(&it.name)));
         (!sums.is_empty()).then_some(Self::Overflows { identity, sums })
     }
 
-    /// Why the rebuild fails if the scan finds rows. `listing` is a query for their keys.
+    /// Gives the error with which the rebuild fails if this scan finds rows. `listing` is a query with which the user can list their
+    /// keys.
     pub(crate) fn finding(
         &self,
         mapping: &Mapping,
@@ -112,13 +117,13 @@ fn columns_in<'a>(mapping: &Mapping, expressions: impl IntoIterator<Item = &'a S
     Vec::from_iter(reads(&all, &mapping.new.columns).iter().map(|it| it.name.as_str())).join(", ")
 }
 
-/// How the identities of the two tables relate.
+/// How the sorting key and the partition key change from the old table to the new one.
 #[derive(Debug)]
 pub(super) struct Identities<'a> {
     mapping: &'a Mapping,
-    /// Elements of the new keys in which the rows of one old identity can differ.
+    /// The elements of the new keys that can separate rows which the old table merges.
     gained: Vec<String>,
-    /// Elements of the old keys in which the rows of one new identity can differ.
+    /// The elements of the old keys that the new keys do not determine. Rows that differ only in these would merge in the new table.
     lost: Vec<String>,
     deduplicates: bool,
 }
@@ -151,7 +156,7 @@ impl<'a> Identities<'a> {
         self.mapping.old.partition_key.iter().any(|it| self.lost.contains(it))
     }
 
-    /// The scans for rows that the target keeps apart, and the candidate would not.
+    /// Gives the scans for rows that the old table keeps apart, but that the new table would merge or hide.
     pub(super) fn join_scans(&self) -> Vec<Scan> {
         let (mapping, mut scans) = (self.mapping, Vec::new());
         let Mapping { old, new, .. } = mapping;
@@ -173,8 +178,8 @@ impl<'a> Identities<'a> {
         scans
     }
 
-    /// The scans for rows that the target merges, and the candidate would merge otherwise or not at all.
-    /// None if no scan can show that, so that the copy has to merge them first.
+    /// Gives the scans for rows that the old table merges, but that the new table would merge differently or not at all. Gives `None`
+    /// if no scan can rule that out, so that the copy has to read with FINAL.
     pub(super) fn split_scans(&self) -> Option<Vec<Scan>> {
         let Mapping { old, new, .. } = self.mapping;
         match (old.family, new.family) {
@@ -194,7 +199,8 @@ impl<'a> Identities<'a> {
         if old.tombstone().is_some() && !self.mapping.is_same_argument(old.tombstone(), new.tombstone()) {
             return None;
         }
-        // FINAL lets a row replace one in another partition, unless the new sorting key is meant to tell them apart.
+        // With FINAL, a row also replaces one in another partition. So search across partitions, unless the new sorting key includes
+        // the old partition key and is thus meant to keep such rows apart.
         let sorts_by_partition = old.partition_key.iter().all(|element| {
             self.mapping.on_new(element).is_some_and(|it| new.follows_from(&it, &new.sorting_key))
         });
@@ -205,7 +211,8 @@ impl<'a> Identities<'a> {
             scans.push(Scan::Split { key: self.old_key(&key)?, element: self.of_new(element) });
         }
         if !self.deduplicates && !self.mapping.is_same_argument(old.version(), new.version()) {
-            // The scans above show that the gained elements split no key. With them, the candidate's index finds its rows.
+            // The scans above ensure that rows with one old key agree in the added key elements. So adding those changes no result, and
+            // lets the new table's primary index find the rows.
             let mut key = self.old_key(&old.identity())?;
             key.extend(self.gained.iter().map(|it| self.of_new(it)));
             scans.push(Scan::Reordered {
@@ -254,7 +261,7 @@ impl<'a> Identities<'a> {
         }
     }
 
-    /// What later inserts could do that no scan of today's rows can rule out.
+    /// Warns of how the new keys will treat future inserts, which no scan of today's rows can check.
     pub(super) fn warnings(&self) -> Vec<String> {
         let Mapping { old, new, .. } = self.mapping;
         let mut warnings = Vec::new();

@@ -1,4 +1,4 @@
-//! Y-9: whether an insert that fits the target's columns means the same for the candidate's.
+//! Checks whether an INSERT that works on the old table will still work, and fill the same columns, on the new table (Y-9).
 
 use super::column::Column;
 use super::expression::reads;
@@ -10,7 +10,8 @@ use crate::observation::rebuild::Table;
 use crate::sql::data_type::{Type, type_holds};
 use crate::sql::parse::{Token, parenthesised, split_list, tokenize};
 
-/// Besides those `WithNames`. Any other format counts as one that gives its values by position.
+/// The input formats that name their columns, apart from the `…WithNames` ones. Any other format is assumed to give its values by
+/// position.
 const FORMATS_WITH_NAMES: &str = "native json jsoneachrow jsonlines jsonl ndjson jsonstrings jsonstringseachrow jsoncolumns \
     jsoncolumnswithmetadata jsonobjecteachrow bsoneachrow tskv form parquet arrow arrowstream orc avro avroconfluent \
     protobuf protobufsingle protobuflist capnproto";
@@ -19,10 +20,11 @@ const FORMATS_WITH_NAMES: &str = "native json jsoneachrow jsonlines jsonl ndjson
 #[derive(Debug)]
 pub(super) struct Insert {
     listed: Option<Vec<String>>,
-    /// In lower case. Empty for VALUES and SELECT.
+    /// The name of the input format in lower case. It is empty for VALUES and SELECT.
     format: String,
     refuses_unknown_fields: bool,
-    /// The client encodes each value in the type of its column, and fails on one of another kind.
+    /// The client encodes each value in its column's type, as with the Native format. So it can fail if a column changes from, say, a
+    /// number to a string.
     is_native: bool,
     /// Unless its caller names the columns, clickhouse-connect takes all from the table, and fills them by position.
     may_list_by_itself: bool,
@@ -49,7 +51,7 @@ impl Insert {
         }
     }
 
-    /// What the server would refuse, or silently store elsewhere.
+    /// Says why the new table would refuse this insert, or silently store its values wrongly. Gives `None` if the insert still fits.
     pub(super) fn misfit(&self, mapping: &Mapping) -> Option<String> {
         let Mapping { old, new, .. } = mapping;
         let sent = self.sent(old);
@@ -67,7 +69,8 @@ impl Insert {
         misfit.or(is_reordered.then(|| reordered.to_owned())).or_else(|| unfilled(mapping))
     }
 
-    /// What may make its inserts fail in the client. No log shows whether they will.
+    /// Says why the new columns may make this insert fail inside the client. That depends on the client's code, which the query log
+    /// does not show.
     pub(super) fn doubt(&self, mapping: &Mapping) -> Option<String> {
         let Mapping { old, new, .. } = mapping;
         let added = listed_by_clients(new).into_iter().find(|name| !listed_by_clients(old).contains(name));
@@ -106,7 +109,7 @@ impl Insert {
             return (mapping.new.column(name).is_some() || is_renamed(column, mapping))
                 .then(|| format!("has no column list, so its values for {name} would be ignored"));
         };
-        // Its values would not get the conversion that the copied ones need.
+        // `spec.columns` converts the copied values of this column, but the values that the client sends later would not be converted.
         let is_converted =
             mapping.inserted(name).is_some_and(|it| matches!(it.source, Source::Expression(_)))
                 && column.data_type != format!("Nullable({})", new.data_type)
@@ -121,7 +124,8 @@ impl Insert {
             format if format.ends_with("andtypes") => true,
             format if format.starts_with("rowbinary") => !has_same_bytes(old_type, new_type),
             "native" | "parquet" | "arrow" | "arrowstream" | "orc" => false,
-            // A number is read in the column's unit, and a text in its time zone.
+            // In a text format, a number is read in the DateTime column's precision and a string in its time zone, so neither may
+            // change.
             _ => old_type.contains("DateTime") && !new_type.contains(&format!("({old_type})")),
         }
     }
@@ -131,7 +135,8 @@ impl Insert {
     }
 }
 
-/// The same for a view, a Distributed table or a Buffer table, which passes on its own columns by name.
+/// Says why the rows that a materialized view, a Distributed table or a Buffer table passes on would not fit the new table. Such a
+/// table passes on its own columns by name.
 pub(super) fn forwarded_misfit(forwarder: &Table, mapping: &Mapping) -> Option<String> {
     let tokens = tokenize(&forwarder.create_query)?;
     let elements = tokens.splitn(2, |it| *it == Token::Symbol('(')).nth(1)?;
@@ -142,7 +147,8 @@ pub(super) fn forwarded_misfit(forwarder: &Table, mapping: &Mapping) -> Option<S
         .or_else(|| unfilled(mapping))
 }
 
-/// No present writer gives a new column. If merges go by one that only the copied rows have, later updates miss their rows.
+/// Objects to a new key, version, sign or `is_deleted` column that `spec.columns` fills, and that has no DEFAULT. Existing clients do
+/// not send it, so their updates would not merge with the copied rows.
 pub(super) fn unfilled(mapping: &Mapping) -> Option<String> {
     let Mapping { old, new, inserted } = mapping;
     let deciding = Vec::from_iter(
@@ -156,7 +162,7 @@ pub(super) fn unfilled(mapping: &Mapping) -> Option<String> {
     Some(format!("omits the new column {name}, which decides merges and has no DEFAULT"))
 }
 
-/// None for `*`, `COLUMNS(…)` or a subquery.
+/// Reads one entry of a column list as a name. Gives `None` for `*`, `COLUMNS(…)` or a subquery.
 fn column_name(tokens: &[Token]) -> Option<String> {
     match tokens {
         [Token::Word(name) | Token::Quoted(name)] => Some(name.clone()),
@@ -180,7 +186,7 @@ fn names(columns: &[&Column]) -> Vec<String> {
     columns.iter().map(|it| it.name.clone()).collect()
 }
 
-/// The copy gives its values to another column.
+/// Whether an expression in `spec.columns` reads this old column, so that its values live on under another name.
 fn is_renamed(column: &Column, mapping: &Mapping) -> bool {
     mapping.inserted.iter().any(|it| match &it.source {
         Source::Expression(expression) => reads(expression, &mapping.old.columns).contains(&column),
@@ -188,7 +194,7 @@ fn is_renamed(column: &Column, mapping: &Mapping) -> bool {
     })
 }
 
-/// RowBinary has neither dictionaries nor time zones.
+/// Whether a value has the same RowBinary encoding in both types. LowCardinality and time zones do not affect that encoding.
 fn has_same_bytes(old: &str, new: &str) -> bool {
     let form = |data_type: &str| {
         let mut tokens = tokenize(data_type).unwrap_or_default();

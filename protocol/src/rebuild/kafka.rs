@@ -1,19 +1,20 @@
-//! Y-9: what a Kafka table does with a block that the pause refuses. By default it reads the messages again.
+//! Checks whether a Kafka table loses messages while its destination refuses inserts. By default it reads them again (Y-9).
 
 use crate::observation::rebuild::Table;
 use crate::sql::marks::settings;
 use crate::sql::parse::{parenthesised, render, split_list, tokenize};
 
 const COMMIT_EVERY_BATCH: &str = "kafka_commit_every_batch";
-/// Its place among the engine's arguments.
+/// The position of `kafka_commit_every_batch` among the Kafka engine's arguments, counted from 0.
 const COMMIT_EVERY_BATCH_AT: usize = 9;
 
-/// A table that keeps its offsets in Keeper is another engine under the same name.
+/// Whether this is an ordinary Kafka table. With `kafka_keeper_path`, ClickHouse uses another implementation under the same engine
+/// name, which does not count.
 pub(super) fn is_consumer(table: &Table) -> bool {
     table.engine == "Kafka" && !table.engine_full.contains("kafka_keeper_path")
 }
 
-/// Why it may commit messages before they are stored.
+/// Says why this Kafka table may commit offsets before the messages are stored, or gives `None` if it does not.
 pub(super) fn commits_early(table: &Table) -> Option<&'static str> {
     let engine = tokenize(&table.engine_full).unwrap_or_default();
     let arguments = engine

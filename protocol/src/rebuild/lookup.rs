@@ -1,5 +1,7 @@
-//! Y-11: a scan of new rows searches one table for keys of the other, which its primary index may not find. A *lookup* searches
-//! each table only by its own sorting key. If it finds nothing, the scan is not needed. Otherwise the scan decides.
+//! Cheap queries that can spare a full check of the keys (a [`Scan`]) for newly inserted rows (Y-11).
+//!
+//! A scan searches one table for the keys of the other, which its primary index may not find. A *lookup* searches each table only by
+//! its own sorting key. If the lookup finds nothing, the scan is not needed. Otherwise the scan decides.
 
 use super::identity::{Scan, Value};
 use super::mapping::Mapping;
@@ -11,7 +13,7 @@ use crate::sql::quoting::identifier;
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Lookup {
-    /// The candidate merges the rows that agree in these values.
+    /// The new table's sorting key and partition key. It merges the rows that agree in these values.
     pub identity: Vec<Value>,
     pub search: Search,
 }
@@ -19,22 +21,24 @@ pub struct Lookup {
 /// What a lookup searches for.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Search {
-    /// This scan groups by the candidate's identity, and finds a row wherever the scan that it stands for would.
+    /// Runs this substitute scan, which groups by the new table's keys and so can use its primary index. It finds a row wherever the
+    /// original scan would.
     InCandidate(Scan),
-    /// The new rows and the candidate's rows of one identity together overflow one of these sums.
+    /// Finds a key for which the rows to copy and those already in the new table together overflow one of these sums.
     Overflow(Both<Vec<NarrowSum>>),
-    /// The target has another value of the element for a new row's old key. Or a merge may have removed such a row, and neither
-    /// table has a copied row that shows the same value.
+    /// Finds a row to copy for whose old `key` the old table has another value of `element`. It also reports a row if a merge may have
+    /// removed that other value, and no copied row in either table confirms the row's own value.
     OtherValue { key: Vec<Value>, element: Value },
-    /// This scan reads only the candidate's identities that the target still has for these old keys. The others have cancelled out.
+    /// Runs the scan only on those keys of the new table for which the old table still has rows with these old keys. All other rows
+    /// have already cancelled out.
     AmongUncancelled { key: Vec<Value>, scan: Scan },
 }
 
 impl Lookup {
-    /// There is none if the scan is as cheap, or if only the scan can tell.
+    /// Gives the lookup to run before this scan, or `None` if the scan is just as cheap or no lookup can stand in for it.
     pub(crate) fn of(scan: &Scan, method: &Method) -> Option<Self> {
         let (mapping, Both { old, new }) = (&method.mapping, method.criteria.identity.clone());
-        // The primary index finds no key that may have a NULL.
+        // A lookup is of no use for a Nullable key, which the primary index does not find.
         if is_narrowed(scan, method) || method.has_nullable_key() || !method.is_of_a_rebuild() {
             return None;
         }
@@ -53,7 +57,8 @@ impl Lookup {
                 let new = NarrowSum::all(&mapping.new, |it| identifier(&it.name));
                 Search::Overflow(Both { old: sums.clone(), new })
             }
-            // The next two take the target's word for the copied rows, so it must still have all that the candidate keeps.
+            // The next two lookups infer from the old table what was copied. That fails if its TTL deletes rows that the new table
+            // keeps.
             _ if method.criteria.outlives_target => return None,
             Scan::Split { key, element } => Search::OtherValue { key: key.clone(), element: element.clone() },
             Scan::Uncancelled { key, .. } => {
@@ -65,13 +70,13 @@ impl Lookup {
     }
 }
 
-/// Whether a few new rows that are all fine can make this scan read the keys of all rows.
+/// Whether this scan may have to read the keys of the whole table, even to check only a few new rows that are all fine.
 pub(crate) fn may_read_all_keys(scan: &Scan, method: &Method) -> bool {
     let Mapping { old, .. } = &method.mapping;
     match scan {
         Scan::Hidden { .. } => false,
         _ if is_narrowed(scan, method) => method.has_nullable_key(),
-        // To their lookups, an update can look like a row of another old key.
+        // In the next two cases, the cheap lookup can mistake an ordinary update for a collision of keys, and then the full scan runs.
         Scan::Tied { .. } if old.merges_rows() => true,
         Scan::Joined { identity }
             if old.merges_rows() && method.mapping.on_new(&identity.old.join(", ")).is_none() =>
@@ -83,7 +88,8 @@ pub(crate) fn may_read_all_keys(scan: &Scan, method: &Method) -> bool {
     }
 }
 
-/// Whether the sorting key of the table that the scan searches begins with all elements of the other table's.
+/// Whether the primary index already narrows this scan, because the searched table's sorting key begins with all elements of the other
+/// table's.
 fn is_narrowed(scan: &Scan, method: &Method) -> bool {
     let Mapping { old, new, .. } = &method.mapping;
     let (searched, other) = match scan {
@@ -95,7 +101,8 @@ fn is_narrowed(scan: &Scan, method: &Method) -> bool {
     leading.count() == other.sorting_key.len()
 }
 
-/// If the candidate's rows do not show their old identity, they get one that no row of the target has.
+/// Gives a row's old keys as one value, as SQL over each table. If they cannot be computed from the new table, its rows get a value
+/// that no row of the old table has.
 fn old_identity(mapping: &Mapping, elements: &[String]) -> Value {
     let old = format!("tuple({})", elements.join(", "));
     match mapping.on_new(&old).filter(|_| mapping.old.merges_rows()) {

@@ -1,4 +1,4 @@
-//! Y-1: where each column of the candidate gets its value, and how an expression over one table is evaluated on the other.
+//! Decides where each column of the new table gets its value, and rewrites expressions over one table for the other (Y-1).
 
 use super::column::Column;
 use super::expression::{bare, bind, objection, reads};
@@ -21,16 +21,17 @@ pub struct Inserted {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Source {
-    /// The target's column of the same name. The copy fails on a value that the new type would change.
+    /// The value comes from the old table's column of the same name. The copy fails on a value that the new type would change.
     Namesake { data_type: String },
-    /// An entry of `spec.columns`.
+    /// The value is this expression from `spec.columns`, over a row of the old table.
     Expression(String),
-    /// The result of a view's query that has the same name. The proof leaves it out unless it is repeatable.
+    /// The value is the view's result column of the same name. A chunk's checksum covers it only if `is_repeatable`, which means that
+    /// each run of the query gives the same values.
     Output { is_repeatable: bool },
 }
 
 impl Inserted {
-    /// As SQL over a row of the target.
+    /// Gives the value to insert, as SQL over a row of the old table.
     pub fn value(&self) -> String {
         match &self.source {
             Source::Namesake { data_type } if *data_type == self.column.data_type => {
@@ -48,12 +49,12 @@ impl Inserted {
     }
 }
 
-/// The target, the candidate, and the way from a row of the one to a row of the other.
+/// The old table, the new table, and how a row of the old one becomes a row of the new one.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Mapping {
     pub old: Side,
     pub new: Side,
-    /// The other columns of the candidate get their defaults.
+    /// The columns that the copy's INSERT names. All other columns of the new table get their defaults.
     pub inserted: Vec<Inserted>,
 }
 
@@ -94,12 +95,12 @@ impl Mapping {
         self.inserted.iter().find(|it| it.column.name == name)
     }
 
-    /// The target's column whose values this column of the candidate has, without loss.
+    /// Gives the old column whose values this new column holds without loss, if there is one.
     pub(super) fn origin(&self, column: &Column) -> Option<&Column> {
         let fits = |from: &&Column| type_holds(&column.data_type, &from.data_type);
         let is_float = |it: &Column| it.data_type.contains("Float");
         match self.inserted(&column.name).map(|it| &it.source) {
-            // 0.29 prints the same as a float, but comes back as the decimal 0.28.
+            // A conversion to a float counts as lossy: the Decimal 0.29 prints the same as a float, but converts back to 0.28.
             Some(Source::Namesake { .. }) => {
                 self.old.column(&column.name).filter(|it| is_float(it) || !is_float(column))
             }
@@ -109,12 +110,13 @@ impl Mapping {
         }
     }
 
-    /// An expression over the candidate's columns, for a row of the target.
+    /// Rewrites an expression over the new table's columns so that it can be evaluated on a row of the old table.
     pub fn on_old(&self, expression: &str) -> String {
         self.on_old_within(expression, &self.new.columns)
     }
 
-    /// Every value that the candidate stores for a row of the target, defaults included, but for these columns.
+    /// Gives each value that the new table would store for a row, defaults included, as SQL over the old table. The columns in
+    /// `left_out` are skipped.
     pub fn stored_values(&self, left_out: &[String]) -> Vec<String> {
         let stored = self.new.columns.iter().filter(|it| it.is_stored() && !left_out.contains(&it.name));
         stored.map(|it| self.on_old(&identifier(&it.name))).collect()
@@ -127,7 +129,8 @@ impl Mapping {
                 format!("defaultValueOfTypeName({})", literal(&column.data_type))
             }
             None => {
-                // A default may have its own column's name as a keyword or a parameter.
+                // Leave out the column itself, to avoid endless recursion: its default may use the same word as a keyword or a lambda
+                // parameter.
                 let others = Vec::from_iter(columns.iter().filter(|it| *it != column).cloned());
                 cast(&self.on_old_within(&column.default, &others), column)
             }
@@ -138,7 +141,8 @@ impl Mapping {
         )
     }
 
-    /// An expression over the target's columns, for a row of the candidate. None if that has lost one of the values.
+    /// Rewrites an expression over the old table's columns so that it can be evaluated on a row of the new table. Gives `None` if the
+    /// new table does not keep one of those values.
     pub(super) fn on_new(&self, expression: &str) -> Option<String> {
         let mut values = Vec::new();
         for old in reads(expression, &self.old.columns) {
@@ -153,7 +157,7 @@ impl Mapping {
         Some(bind(expression, values))
     }
 
-    /// Whether two arguments of the engines are both absent, or name the same values.
+    /// Whether an engine argument, such as the version column, is absent in both tables or names the same data in both.
     pub(super) fn is_same_argument(&self, old: Option<&String>, new: Option<&String>) -> bool {
         let origin = |new: &String| Some(self.origin(self.new.column(&bare(new)?)?)?.name.clone());
         old.map(|it| bare(it)) == new.map(origin)
@@ -171,7 +175,8 @@ pub(crate) fn invalid_expression(column: &str, why: &str) -> Finding {
     Rule::Y1.blocks(ErrorCode::SpecInvalid, message)
 }
 
-/// No column's values are lost unless the spec says so.
+/// Fails unless `dropColumns` lists the old columns that the new table does not store, and no others. A column that still feeds a new
+/// column's default need not be listed.
 fn check_dropped(old: &Side, new: &Side, dropped: &[String]) -> Result<(), Finding> {
     let is_lost = |it: &&Column| new.column(&it.name).is_none_or(|new| it.is_stored() && !new.is_stored());
     let lost = Vec::from_iter(old.columns.iter().filter(is_lost).map(|it| &it.name));

@@ -1,4 +1,4 @@
-//! Y-2, Y-5: how the rows of one table are copied into another, or why that cannot be exact.
+//! Decides how the rows of one table are copied into another, or refuses if the copy cannot be exact (Y-2, Y-5).
 
 use super::column::Column;
 use super::criteria::{Content, Criteria};
@@ -28,7 +28,8 @@ use crate::types::identity::ServerUuid;
 use crate::types::rule::Rule;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Y-14: which rows of each part are copied. A rebalance of a CollapsingMergeTree needs two passes to keep their order.
+/// Which rows of each part are copied. The rebalance of a CollapsingMergeTree needs two passes to keep the rows of a key in order
+/// (Y-14).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Pass {
@@ -36,7 +37,7 @@ pub enum Pass {
     All,
     /// The rows that belong on another shard.
     Moving,
-    /// The others, once that method has copied the moving rows of their keys.
+    /// The rows that stay on their shard. They are copied once the method in `after` has copied the moving rows of their keys.
     Staying { after: Box<Method> },
 }
 
@@ -49,12 +50,13 @@ impl Pass {
 /// How a backfill computes the target's rows again.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Recomputation {
-    /// Each of these methods has a feed. One whose view sends rows to other shards is a rebalance of the view's results.
+    /// The copy method for each materialized view. If a view sends rows to other shards, its method is a rebalance of the view's
+    /// results.
     pub(crate) views: Vec<Method>,
     pub history: History,
 }
 
-/// What a TableRebuild says about the rows.
+/// The parts of a TableRebuild's spec that decide how rows are copied.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Terms<'a> {
     pub(crate) dropped: &'a [String],
@@ -63,32 +65,36 @@ pub(crate) struct Terms<'a> {
     pub(crate) runs_views: bool,
 }
 
+/// The plan for copying one table into another: how columns are mapped, which checks run, and what is compared.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Method {
     pub mapping: Mapping,
     pub unit: Unit,
     pub pass: Pass,
-    /// None of them may find a row.
+    /// The queries that search for rows which the new table would merge wrongly. The rebuild fails if one finds a row.
     pub(crate) scans: Vec<Scan>,
-    /// The id of the target's partition that a row of the candidate came from, as SQL. Without it, only the whole table can be
-    /// copied again.
+    /// SQL over a row of the new table that gives the id of the old partition from which the row came. Without it, no single partition
+    /// can be copied again, only the whole table.
     pub old_partition: Option<String>,
     pub criteria: Criteria,
     pub(crate) warnings: Vec<String>,
-    /// The method of a backfill itself copies only the kept partitions. It has a further method for each view.
+    /// Whether this is a plain rebuild, a backfill or a rebalance. A backfill's own method copies only `keepPartitions`, and holds a
+    /// further method for each view.
     pub variant: Variant<Recomputation, Sharding>,
-    /// The rows pass through this view on their way.
+    /// In a backfill, this is the materialized view whose query computes the copied rows.
     pub feed: Option<Feed>,
-    /// Y-18: only the rows that match this condition are read.
+    /// Only the rows that match this condition from `spec.where` are read (Y-18).
     pub filter: Option<String>,
     pub(crate) dictionaries: BTreeSet<TableName>,
-    /// The threads of a statement. With 0, the profile decides.
+    /// How many threads each statement gets. With 0, the user's settings profile decides.
     pub threads: u64,
-    /// A test has turned off all that notices a change before the comparison does.
+    /// Only tests set this. It turns off the early checks for changed rows, to show that the final comparison finds them too.
     pub(crate) only_compares: bool,
-    /// Some server cannot read offsets while it hides the rows of a lightweight DELETE, so a query of offsets skips those itself.
+    /// A server is older than 25.8, and cannot read `_part_offset` while it hides the rows of a lightweight DELETE. Queries that read
+    /// offsets then filter by `_row_exists` themselves.
     pub skips_deleted_rows: bool,
-    /// Statements pin these too. A server refuses a setting that it does not know, so each has its own list.
+    /// The settings of newer ClickHouse versions that statements also set explicitly. Each server has its own list, because it refuses
+    /// a setting that it does not know.
     pub newer_settings: BTreeMap<ServerUuid, BTreeSet<String>>,
 }
 
@@ -110,7 +116,7 @@ impl Method {
         }
     }
 
-    /// Y-18: the condition selects the target's rows, or in a backfill those of each source.
+    /// Checks and applies `spec.where`. It selects rows of the old table, or in a backfill rows of each view's source table (Y-18).
     pub(crate) fn select(&mut self, condition: Option<&String>) -> Result<(), Finding> {
         if let Variant::Backfill(backfill) = &mut self.variant {
             return backfill.views.iter_mut().try_for_each(|view| view.select(condition));
@@ -166,13 +172,14 @@ impl Method {
         self.each().filter_map(|method| Some((method, method.feed.as_ref()?)))
     }
 
-    /// That of an earlier pass, this one, and those of the views, in the order in which they copy.
+    /// Gives all methods in the order in which they copy: that of a rebalance's first pass, this one, and those of a backfill's views.
     pub(crate) fn each(&self) -> impl Iterator<Item = &Self> {
         let views = self.variant.backfill().into_iter().flat_map(|it| &it.views);
         self.pass.earlier().into_iter().chain([self]).chain(views)
     }
 
-    /// How the keys of its partitions begin.
+    /// The prefix of this method's partition ids in the Keeper record: `m/` for a rebalance's first pass, `0/` for the first view and
+    /// so on, and otherwise empty.
     pub fn prefix(&self) -> &str {
         if self.pass == Pass::Moving { MOVING } else { self.feed.as_ref().map_or("", |it| &it.prefix) }
     }
@@ -185,24 +192,25 @@ impl Method {
         self.each().find(|it| it.copies(id)).unwrap_or(self)
     }
 
-    /// Whether it copies one MergeTree table into another.
+    /// Whether this method copies a plain MergeTree into a plain MergeTree, with no view in between.
     pub(crate) fn is_plain(&self) -> bool {
         let merges_rows = self.mapping.old.merges_rows() || self.mapping.new.merges_rows();
         !merges_rows && !self.variant.runs_views() && self.feed.is_none()
     }
 
-    /// Y-15: whether the two tables are compared by the sums of their parts.
+    /// Whether the two tables can be compared by adding up a checksum of each part, without FINAL or GROUP BY (Y-15).
     pub fn adds_up(&self) -> bool {
         self.is_plain() || (self.criteria.has_only_sums && self.unit == Unit::Part && self.is_of_a_rebuild())
     }
 
-    /// Whether the comparison shows any wrong value in a row that lasts.
+    /// Whether the final comparison of the tables would notice any wrong value in a row that survives merges and TTLs.
     pub(crate) fn compares_every_value(&self) -> bool {
         let Mapping { old, new, .. } = &self.mapping;
         let is_exact = match &self.criteria.content {
             Content::Row => [old, new].iter().all(|it| it.sign().is_none() && it.tombstone().is_none()),
             Content::Presence => false,
-            // Sums by part do not show a key whose sums are all 0, which only a SummingMergeTree removes.
+            // Checksums per part cannot see a key whose sums are all 0. That is harmless only in a SummingMergeTree, which removes such
+            // a row anyway.
             Content::Aggregates(all) => {
                 all.iter().all(|it| it.error == 0) && (new.family == Family::Summing || !self.adds_up())
             }
@@ -210,7 +218,7 @@ impl Method {
         is_exact && self.criteria.columns_left_out.is_empty()
     }
 
-    /// Whether the rows of a merged part of the target all have different identities in the candidate.
+    /// Whether the rows within one merged part of the old table all have different keys in the new table.
     pub(crate) fn has_unique_keys_in_merged_parts(&self) -> bool {
         let old = &self.mapping.old;
         old.merges_rows()
@@ -226,12 +234,13 @@ impl Method {
             && matches!(self.old_partition.as_deref(), Some("_partition_id" | "'all'"))
     }
 
-    /// Like [`Self::each`], but without a backfill's own method if that keeps no partition.
+    /// Like [`Self::each`], but leaves out a backfill's own method if `keepPartitions` is empty, because that method then copies
+    /// nothing.
     pub(crate) fn each_in_use(&self) -> impl Iterator<Item = &Self> {
         self.each().filter(|it| it.variant.backfill().is_none_or(|it| !it.history.kept.is_empty()))
     }
 
-    /// Whether each scan relates only rows that are in one partition of the target.
+    /// Whether the checks of the keys can run on each old partition separately, because none compares rows of different partitions.
     pub fn scans_each_partition_alone(&self) -> bool {
         let old = &self.mapping.old;
         let stays = |scan: &Scan| match scan {
@@ -242,11 +251,12 @@ impl Method {
             }
             Scan::Unchained { .. } | Scan::Unordered { .. } => false,
         };
-        // A row of the candidate has no old partition if rows of several can merge.
+        // `old_partition` is `None` if rows of different old partitions can merge, so this also rules out such merges.
         self.old_partition.is_some() && self.is_of_a_rebuild() && self.scans.iter().all(stays)
     }
 
-    /// The elements of the target's sorting key whose ranges keep the rows of each group together, and narrow what the scan reads.
+    /// Gives the leading elements of the old table's sorting key by whose ranges this scan can be split into smaller queries. All rows
+    /// that the scan compares with each other fall into the same range.
     pub(crate) fn dividing_elements(&self, scan: &Scan, reads_the_candidate: bool) -> Vec<String> {
         let mapping = &self.mapping;
         match scan {
@@ -267,19 +277,20 @@ impl Method {
         }
     }
 
-    /// Whether it belongs to neither a backfill nor a rebalance.
+    /// Whether this method is that of a plain rebuild, and not of a backfill or a rebalance.
     pub fn is_of_a_rebuild(&self) -> bool {
         self.variant.keeps_rows_in_place() && self.feed.is_none()
     }
 
-    /// Whether `UncheckedKeys` has an effect. Where the unit is a partition, its old rows would pass unscanned with the new ones.
+    /// Whether accepting the risk `UncheckedKeys` lets this rebuild skip checks of late rows. It cannot if whole partitions are copied
+    /// at once, because their old rows would go unchecked too.
     pub(crate) fn can_skip_scans(&self) -> bool {
         self.is_of_a_rebuild() && self.unit != Unit::Partition && !self.scans.is_empty()
     }
 
-    /// Whether no two rows may have one new key, and the comparison finds any that do.
+    /// Whether rows with the same new key are forbidden, and the final comparison of the tables is sure to find any.
     pub fn compares_joined_keys(&self) -> bool {
-        // In a target that merges rows, an update could hide them, because the comparison leaves out its key.
+        // If the old table merges rows, a later update could hide the collision, because the comparison leaves out updated keys.
         self.is_of_a_rebuild()
             && !self.mapping.old.merges_rows()
             && !self.criteria.outlives_target
@@ -288,12 +299,12 @@ impl Method {
             && self.scans.iter().any(|it| matches!(it, Scan::Joined { .. }))
     }
 
-    /// Whether the comparison can miss a lost row.
+    /// Whether the comparison of the tables can miss a lost row, so that `system.query_log` must be searched for dropped parts too.
     pub(crate) fn needs_the_log(&self) -> bool {
         self.each_in_use().any(|it| it.criteria.needs_the_log)
     }
 
-    /// The number under which a query reads this server's rows. It is 0 unless the query crosses shards.
+    /// Gives the `_shard_num` of this server in a query across shards, or 0 if this method does not cross shards.
     pub fn shard_of(&self, server: &ServerUuid) -> u64 {
         self.variant.rebalance().map_or(0, |it| it.shard_of(server))
     }
@@ -318,24 +329,24 @@ impl Method {
             && new.columns.iter().any(needs_order)
     }
 
-    /// Whether it feeds a view whose target replaces the same rows as its source.
+    /// Whether this method backfills through a view between two ReplacingMergeTree tables that replace the same rows.
     pub fn mirrors(&self) -> bool {
         self.feed.as_ref().is_some_and(|it| it.merged == Merged::Mirrored)
     }
 
-    /// Whether it feeds a view from a source that no sum can be compared with, because merges change them all.
+    /// Whether this method backfills from a source table that has no checksum to compare, because its merges change every total.
     pub fn has_uncompared_source(&self) -> bool {
         self.feed.as_ref().is_some_and(|it| matches!(it.merged, Merged::Mirrored | Merged::Otherwise))
     }
 
-    /// Y-14: whether a row gives way to one with the same key and version that is on its right shard already.
+    /// Whether a rebalance skips a row if its destination shard already has one with the same key and version (Y-14).
     pub fn prefers_placed_rows(&self) -> bool {
         self.variant.crosses_shards()
             && self.mapping.old.family == Family::Replacing
             && self.criteria.regroups
     }
 
-    /// As SQL over a row of the target.
+    /// The elements of the new table's sorting key, as SQL over a row of the old table.
     pub fn new_sorting_key(&self) -> Vec<String> {
         let on_old = |element: &String| match element.strip_suffix(" DESC") {
             Some(reversed) => self.mapping.on_old(reversed) + " DESC",
@@ -357,7 +368,7 @@ impl Method {
         in_keys.map(|it| (it.name.as_str(), self.mapping.on_old(&identifier(&it.name)))).collect()
     }
 
-    /// The stored columns of the table that it reads, unless it copies no row of that.
+    /// The stored source columns that the copy reads. Empty for a backfill's own method if it keeps no old partition.
     pub(crate) fn copied_columns(&self) -> Vec<&Column> {
         match (&self.feed, self.variant.backfill()) {
             (Some(feed), _) => feed.inputs.iter().collect(),

@@ -6,18 +6,19 @@ use crate::sql::data_type::Type;
 
 pub(super) const NARROW_INTEGERS: [&str; 6] = ["UInt8", "UInt16", "UInt32", "Int8", "Int16", "Int32"];
 
-/// A column that merges add up in 32 bits or fewer. They wrap a larger sum without an error, although a reader would get it right.
+/// A column that merges add up in 32 bits or fewer. A merge wraps a larger sum without an error, although `SELECT sum()` over the
+/// unmerged rows would be right.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct NarrowSum {
     pub(super) column: String,
-    /// This is `sum` or `sumMap`. With the suffix `WithOverflow`, it adds as a merge does.
+    /// This is `sum` or `sumMap`. With the suffix `WithOverflow`, the function wraps as a merge does.
     pub function: &'static str,
     pub argument: String,
 }
 
 impl NarrowSum {
-    /// `value` gives the SQL for a column of the table.
+    /// Finds all such columns of the table. `value` gives the SQL with which the sum reads a column.
     pub(super) fn all(table: &Side, value: impl Fn(&Column) -> String) -> Vec<Self> {
         let is_narrow = |Type { name, arguments, .. }: &Type| {
             // A Decimal has 32 bits if its precision has one digit.
@@ -38,7 +39,8 @@ impl NarrowSum {
     }
 }
 
-/// The first column of a Nested map, if this one has values. ClickHouse tells further keys by the ends of their names.
+/// For a value column of a Nested map, gives the map's first column, which is its key. Gives `None` for a key column: the first one, or
+/// one whose name ends in `ID`, `Key` or `Type`.
 fn key_of_map<'a>(table: &'a Side, column: &Column) -> Option<&'a Column> {
     let first = table.columns.iter().find(|it| it.name.split('.').next() == column.name.split('.').next())?;
     (first != column && !["ID", "Key", "Type"].iter().any(|it| column.name.ends_with(it))).then_some(first)

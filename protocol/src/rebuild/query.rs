@@ -1,14 +1,16 @@
-//! Y-12: the query of a materialized view, as its server prints it. Keywords are in upper case there, and tables have their database.
+//! Reads the query of a materialized view, as the server prints it: with keywords in upper case, and each table with its database
+//! (Y-12).
 
 use crate::sql::lexer::spanned;
 use crate::sql::parse::{TableName, Token, parenthesised, tokenize};
 use crate::sql::quoting::identifier;
 use std::collections::BTreeSet;
 
-/// Any other table function reaches beyond the databases of the `rebuildUser`.
+/// The table functions that a view's query may use. Any other could reach beyond the databases that the `rebuildUser` may read.
 const TABLE_FUNCTIONS: [&str; 3] = ["numbers", "values", "dictionary"];
 
-/// The pieces of a query's text around each read of its source. For a view, every such read sees only the inserted rows.
+/// A view's query, cut at each place where it reads its source table, so that a subquery can be put there. In a materialized view, each
+/// such read sees only the inserted rows.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Query(Vec<String>);
 
@@ -20,7 +22,7 @@ impl Query {
         let mut copied_to = 0;
         for at in (0..tokens.len()).filter(|at| begins_with_table(&tokens[*at..], source)) {
             written += &text[copied_to..spans[at].start];
-            // A subquery takes the table's place, so a column can no longer name the database.
+            // Shorten `db.table.column` to `table.column`, because the subquery that replaces the table has no database.
             if tokens.get(at + 3) == Some(&Token::Symbol('.')) {
                 copied_to = spans[at + 2].start;
                 continue;
@@ -35,7 +37,7 @@ impl Query {
         Self(pieces)
     }
 
-    /// With this subquery in place of the source.
+    /// Gives the query with the subquery `rows` in place of its source table.
     pub fn over(&self, rows: &str) -> String {
         self.0.join(&format!("({rows})"))
     }
@@ -50,7 +52,7 @@ pub(crate) fn text_of(create_query: &str) -> Option<&str> {
     create_query.get(spans.get(first + brackets)?.start..spans.get(end - 1 - brackets)?.end)
 }
 
-/// Why the `rebuildUser` must not run the query.
+/// Says why a backfill must not run this view's query, or gives `None` if it may.
 pub(super) fn objection(tokens: &[Token], target: &TableName) -> Option<String> {
     (0..tokens.len()).find_map(|at| match &tokens[at..] {
         rest if begins_with_table(rest, target) => {
@@ -70,13 +72,13 @@ pub(super) fn objection(tokens: &[Token], target: &TableName) -> Option<String> 
     })
 }
 
-/// The words before an opening bracket. Some are keywords.
+/// Gives the names of the functions that the text calls. It takes every word before an opening bracket, so some are keywords.
 pub(crate) fn functions(text: &str) -> BTreeSet<String> {
     let tokens = tokenize(text).unwrap_or_default();
     (0..tokens.len()).filter_map(|at| called(&tokens[at..])).map(str::to_owned).collect()
 }
 
-/// All that could be the name of a table: `database.table`, or the two as arguments of an engine.
+/// Gives everything in the text that could name a table: `database.table`, or two adjacent strings among an engine's arguments.
 pub(crate) fn tables(text: &str) -> BTreeSet<TableName> {
     let tokens = tokenize(text).unwrap_or_default();
     let engine_at = find(&tokens, "ENGINE").unwrap_or(tokens.len());
@@ -90,7 +92,7 @@ pub(crate) fn tables(text: &str) -> BTreeSet<TableName> {
     names.map(|(database, table)| TableName { database: database.into(), table: table.into() }).collect()
 }
 
-/// The places that are outside of all brackets.
+/// Gives the indexes of the tokens that are outside of all brackets.
 pub(super) fn outer(tokens: &[Token]) -> impl Iterator<Item = usize> {
     let mut depth = 0;
     (0..tokens.len()).filter(move |at| {
@@ -103,12 +105,12 @@ pub(super) fn outer(tokens: &[Token]) -> impl Iterator<Item = usize> {
     })
 }
 
-/// A column may have the same name in lower case.
+/// Finds a keyword outside of all brackets. The match is case-sensitive, because a column may have the same name in lower case.
 pub(super) fn find(tokens: &[Token], keyword: &str) -> Option<usize> {
     outer(tokens).find(|at| matches!(&tokens[*at], Token::Word(word) if word == keyword))
 }
 
-/// What one pair of brackets encloses, if there is nothing else.
+/// Gives the tokens between the brackets, if one pair of brackets encloses all of `tokens`.
 pub(super) fn inside(tokens: &[Token]) -> Option<&[Token]> {
     parenthesised(tokens).filter(|inner| inner.len() + 2 == tokens.len())
 }
@@ -124,7 +126,7 @@ pub(super) fn name(token: &Token) -> Option<&str> {
     }
 }
 
-/// The function whose call begins the tokens.
+/// Gives the function's name, if the tokens begin with a function call.
 pub(super) fn called(tokens: &[Token]) -> Option<&str> {
     name(tokens.first()?).filter(|_| tokens.get(1) == Some(&Token::Symbol('(')))
 }

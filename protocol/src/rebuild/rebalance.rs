@@ -1,4 +1,4 @@
-//! Y-14: a rebalance sends each row to the shard that a Distributed table selects.
+//! Checks and plans a rebalance, which copies each row to the shard that a Distributed table selects for it (Y-14).
 
 use super::chunk::scaled;
 use super::criteria::Criteria;
@@ -26,7 +26,8 @@ pub(crate) fn refused(distributed: &TableName, why: impl std::fmt::Display) -> F
 }
 
 impl Sharding {
-    /// Gives each server its shard's share of what the `copiers` store together.
+    /// Replaces each server's table size in `storage` by the size that it will have after the rebalance: its shard's weighted share of
+    /// the total. `copiers` has one server of each shard.
     pub(crate) fn share_out(&self, storage: &mut BTreeMap<ServerUuid, Storage>, copiers: &[&ServerUuid]) {
         let sources = Vec::from_iter(copiers.iter().filter_map(|it| storage.get(it).cloned()));
         for (server, own) in storage {
@@ -62,7 +63,8 @@ impl Sharding {
         let new = &mapping.new;
         let keeps_keys_together = match new.family {
             Family::Plain => true,
-            // Readers add up the rows of all shards and partitions, so later rows of a key may go anywhere.
+            // Readers add up the rows of all shards and partitions, so these engines may also be sharded at random or by the partition
+            // key.
             Family::Summing | Family::Aggregating => {
                 new.follows_from(key, &[with_hashed_columns(new), new.identity()].concat())
             }
@@ -75,7 +77,8 @@ impl Sharding {
         (!keeps_keys_together).then(|| why.to_owned())
     }
 
-    /// Y-11 across shards: the shard is part of a row's old identity.
+    /// Turns `method` into a rebalance. It adds the checks for rows with the same key on different shards, which will merge once they
+    /// are on one shard (Y-11).
     pub(crate) fn extend(self, method: &mut Method, deduplicates: bool) {
         let (mapping, new) = (&method.mapping, &method.mapping.new);
         let identity = Both { old: vec!["_shard_num".to_owned()], new: method.criteria.identity.old.clone() };
@@ -116,7 +119,8 @@ impl Sharding {
     }
 }
 
-/// The sorting key, and the columns of which it has a wide hash. Rows whose hashes collide were never meant to replace each other.
+/// Gives the sorting key's elements, plus the argument of each element that is a hash of 64 bits or more. Such a hash stands for its
+/// argument, because rows whose hashes collide were never meant to replace each other.
 fn with_hashed_columns(table: &Side) -> Vec<String> {
     const HASHES: [&str; 7] =
         ["cityHash64", "farmHash64", "intHash64", "murmurHash3_64", "sipHash64", "sipHash128", "xxHash64"];

@@ -1,13 +1,15 @@
-//! Y-9: refreshable views that write to the target. A refresh that the pause refuses is lost, so the pause must fit between two.
+//! Schedules the pause of inserts around refreshable views that write to the table. A refresh during the pause would be refused and
+//! lost, so the pause must fit between two refreshes (Y-9).
 
 use crate::admission::activity::{ActivityAnswer, Inlets};
 use crate::sql::lexer::{Token, lex};
 use crate::sql::parse::TableName;
 use std::collections::BTreeMap;
 
-/// `maxPauseSeconds` ends with the dispatch. This is the time for the EXCHANGE and for lifting the pause.
+/// The time allowed for the EXCHANGE and for resuming inserts. It comes on top of `maxPauseSeconds`, which ends when the EXCHANGE is
+/// sent.
 const MARGIN_SECONDS: u64 = 20;
-/// The shortest length of each unit of a schedule.
+/// The shortest length in seconds of each time unit in a REFRESH clause.
 const UNITS: [(&str, u64); 7] = [
     ("SECOND", 1),
     ("MINUTE", 60),
@@ -34,7 +36,8 @@ impl Refresh {
     }
 }
 
-/// The refreshable views among the inlets, each with the seconds between its refreshes. These are 0 if the schedule is unknown.
+/// Gives the refreshable views that write to the table, directly or not, each with the seconds between its refreshes. That is 0 if the
+/// schedule is unknown.
 pub(crate) fn periods(inlets: &Inlets, activity: &ActivityAnswer) -> BTreeMap<TableName, u64> {
     let forwarders = activity.members.iter().flat_map(|it| &it.forwarders).filter(|it| inlets.has(&it.name));
     forwarders.filter_map(|it| Some((it.name.clone(), period(&it.clause)?))).collect()
@@ -42,7 +45,7 @@ pub(crate) fn periods(inlets: &Inlets, activity: &ActivityAnswer) -> BTreeMap<Ta
 
 fn period(create: &str) -> Option<u64> {
     let tokens = lex(create);
-    // The first six tokens end with the view's name, and EVERY or AFTER follows this keyword.
+    // The first six tokens are `CREATE MATERIALIZED VIEW db.name`. In a refreshable view, REFRESH and then EVERY or AFTER follow.
     let [keyword, _, schedule @ ..] = tokens.get(6..)? else { return None };
     let length = |pair: &[Token]| {
         let [Token::Word(count), unit] = pair else { return None };
@@ -60,14 +63,14 @@ fn states_of<'a>(view: &TableName, all: &'a [Refresh]) -> Vec<&'a Refresh> {
     all.iter().filter(|it| it.database == view.database && it.view == view.table).collect()
 }
 
-/// Whether the view often leaves enough time for a pause, or is stopped on every server.
+/// Whether the view's period is at least twice as long as a pause of inserts can be, or the view is stopped on every server.
 pub(crate) fn leaves_time(view: &TableName, period_seconds: u64, all: &[Refresh], max_pause_ms: u64) -> bool {
     let states = states_of(view, all);
     !states.is_empty()
         && (period_seconds >= 2 * pause_seconds(max_pause_ms) || states.iter().all(|it| it.is_stopped()))
 }
 
-/// One of these views whose refresh could meet a pause that begins now.
+/// Gives one of these views that is refreshing, or would start to refresh during a pause of inserts that begins now.
 pub(crate) fn due<'a>(views: &'a [TableName], all: &[Refresh], max_pause_ms: u64) -> Option<&'a TableName> {
     let rests = |it: &&Refresh| {
         it.is_stopped() || (it.status == "Scheduled" && it.seconds_to_next > pause_seconds(max_pause_ms))

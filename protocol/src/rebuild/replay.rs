@@ -1,4 +1,4 @@
-//! Y-3: which DELETEs of the target the candidate can repeat, so that their partitions need not be copied again.
+//! Decides which DELETEs on the old table can be repeated on the new one, so that their partitions need not be copied again (Y-3).
 
 use super::changes::{Partitions, may_miss_expired_rows};
 use super::expression::{objection, reads};
@@ -14,16 +14,16 @@ use crate::sql::quoting::literal;
 /// The default of `finished_mutations_to_keep`.
 const MUTATIONS_KEPT: usize = 100;
 
-/// What is known of the two tables once both have had a DELETE.
+/// What is known about the old and the new table after the same DELETE has run on both.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Outcome {
     Equal,
-    /// They may differ, and a comparison of the changed partitions would show that.
+    /// The tables may differ, so the changed partitions have to be compared again.
     Doubtful,
 }
 
 impl Outcome {
-    /// There is none unless the candidate can repeat this mutation of the target.
+    /// Gives the outcome of repeating this mutation on the new table, or `None` if it cannot be repeated there.
     pub(crate) fn of(method: &Method, target: &Table, mutation: &Mutation) -> Option<Self> {
         let (old, new) = (&method.mapping.old, &method.mapping.new);
         let delete = mutation.deletes()?;
@@ -37,10 +37,11 @@ impl Outcome {
         if !means_the_same {
             return None;
         }
-        // The two tables are at different points of their merges, so other conditions can select other rows in each.
+        // One table may have merged rows that the other has not. Only a condition on the keys is sure to select the same rows in both.
         let is_by_key = (!old.merges_rows() || old.follows_from(delete.condition, &old.identity()))
             && (!new.merges_rows() || new.follows_from(&on_new, &new.identity()));
-        // The DELETE can hide an earlier lightweight UPDATE.
+        // If the table may have patch parts, the DELETE's mutation can conceal an earlier lightweight UPDATE, so equality is not
+        // certain.
         if is_by_key && !target.may_have_patches() {
             return Some(Self::Equal);
         }
@@ -53,7 +54,8 @@ impl Outcome {
     }
 }
 
-/// The mutations that these partitions have got since their rows were copied, and those that may have missed expired rows.
+/// Gives the old table's mutations that the new table lacks: those that these partitions have had since they were copied, and those
+/// that may have missed copied rows which a TTL had already deleted.
 pub(crate) fn mutations_since<'a>(
     group: &Group,
     method: &Method,
@@ -74,17 +76,18 @@ fn is_new_in(group: &Group, mutation: &Mutation, id: &str) -> bool {
 /// DELETEs of the target that the candidate can repeat.
 #[derive(Debug)]
 pub(crate) struct Replay {
-    /// It is over the target's columns, and over the candidate's.
+    /// The condition that selects the deleted rows, as SQL over each table.
     pub(crate) condition: Both<String>,
-    /// The changed partitions that need not be copied again.
+    /// The partitions whose changes these DELETEs fully explain, so that they need not be copied again.
     pub(crate) explained: Partitions,
     pub(crate) outcome: Outcome,
-    /// None of the DELETEs has removed its rows from the disk.
+    /// All of the DELETEs are lightweight ones, which only mask their rows.
     pub(crate) is_lightweight: bool,
 }
 
 impl Replay {
-    /// `finished` has the target's mutations, the oldest first.
+    /// Combines the DELETEs since the copy into one for the new table, or gives `None` if there are none or a mutation cannot be
+    /// repeated. `finished` has the old table's mutations, the oldest first.
     pub(crate) fn of(
         group: &Group,
         method: &Method,
@@ -96,7 +99,7 @@ impl Replay {
         let new = mutations_since(group, method, changed, finished);
         let kept =
             settings(&target.engine_full).get("finished_mutations_to_keep").and_then(|it| it.parse().ok());
-        // It would also delete the rows that were inserted after it.
+        // A DELETE cannot be repeated once rows that were inserted after it are copied, because it would delete those too.
         let is_overtaken = |it: &&Mutation| {
             group.copied.iter().any(|(id, done)| it.block(id).is_some_and(|block| block < done.end))
         };
@@ -114,7 +117,8 @@ impl Replay {
         }
         let is_explained = |id: &&String| {
             let end = group.watermark(id).end;
-            // A dropped partition looks like one that a DELETE has emptied, and so does a last part that later rows have cancelled.
+            // Require that some copied rows remain. A dropped partition looks like one that a DELETE has emptied, and so does a last
+            // part that later rows have cancelled.
             let remaining = if method.unit == Unit::Block { 0..end } else { end.saturating_sub(1)..end };
             let is_last =
                 |it: &&Mutation| is_new_in(group, it, id) && it.block(id) >= old.mutations.get(*id).copied();
@@ -125,8 +129,8 @@ impl Replay {
     }
 }
 
-/// The condition of a DELETE over the candidate's columns. In a partition where the DELETE has no block, rows that match are newer,
-/// unless that partition had expired by then.
+/// Gives a DELETE's condition over the new table's columns, limited to the partitions in which the DELETE has run. Matching rows
+/// elsewhere were inserted after it, unless their partition had already expired in the old table.
 fn in_its_partitions(group: &Group, method: &Method, target: &Table, mutation: &Mutation) -> Option<String> {
     let delete = mutation.deletes()?;
     let condition = method.mapping.on_new(&format!("({})", delete.condition))?;

@@ -1,22 +1,24 @@
 //! The risks that an author can list in `spec.accept`.
 
-/// What a rebuild refuses unless its spec accepts it.
+/// A possible harm that blocks a rebuild, unless the author lists it in `spec.accept`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::Display)]
 pub enum Risk {
-    /// A writer gets no error for an insert that the pause refuses.
+    /// An insert is refused during the pause, but its client gets no error, so the rows are lost.
     LostInserts,
-    /// A writer gets an error for an insert of which a part was stored.
+    /// A client gets an error for an insert that was partly stored, so a retry duplicates rows.
     RepeatedInserts,
-    /// The candidate merges or hides rows that the target keeps.
+    /// The new table merges or hides rows that the old table keeps.
     Deduplication,
-    /// A writer's inserts would fail on the candidate's columns, or fill the wrong ones.
+    /// A client's inserts would fail on the new table's columns, or fill the wrong ones.
     ChangedColumns,
-    /// A backfill drops what only the target knows, a filter leaves rows behind, or a new TTL deletes rows.
+    /// Rows are lost: a backfill drops data that its source tables no longer have, a filter leaves rows behind, or a new TTL deletes
+    /// them.
     LostHistory,
     /// While the shards of a rebalance switch, a query can count moved rows twice or not at all.
     MixedReads,
     /// A view's totals depend on how rows are split into inserts, and a backfill splits them differently.
     OtherBatches,
-    /// The last rows merge by the new keys without a scan, as those after the switch do.
+    /// Rows that arrive late in the copy are not checked for unintended merges under the new keys, just like rows that arrive after the
+    /// switch.
     UncheckedKeys,
 }

@@ -13,20 +13,22 @@ use crate::types::identity::ServerUuid;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-/// Where rows belong.
+/// How a Distributed table assigns rows to shards.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Sharding {
     pub cluster: String,
-    /// None for a random key. A hash of the row, or of its keys if rows merge, takes its place, so that the proof can tell each row's shard.
+    /// The sharding key, or `None` if it is random. The copy then shards by a hash of the row, or of its keys if the engine merges
+    /// rows, so that each row's shard can be verified.
     pub key: Option<String>,
-    /// In the order of the shards.
+    /// The weight of each shard, in the order of the shards.
     pub weights: Vec<u64>,
-    /// Each server's place in `weights`.
+    /// For each server, the index of its shard in `weights`.
     shards: BTreeMap<ServerUuid, usize>,
 }
 
 impl Sharding {
-    /// A writer may use any server, so all must select the same shard. An error continues "the table …".
+    /// Reads the sharding of the Distributed table. It must be the same on all servers, because a client may insert on any. An error is
+    /// the rest of a sentence that begins with the table's name.
     pub(crate) fn of(
         distributed: &TableName,
         target: &TableName,
@@ -58,7 +60,7 @@ impl Sharding {
         self.weights.iter().sum()
     }
 
-    /// A row belongs to this server if its key leaves one of these remainders.
+    /// A row belongs on this server if its sharding key, modulo the total weight, is in this range.
     pub(super) fn remainders(&self, server: &ServerUuid) -> Range<u64> {
         let before = |shard: usize| self.weights.iter().take(shard).sum();
         self.shards.get(server).map_or(0..0, |shard| before(*shard)..before(shard + 1))
@@ -69,14 +71,16 @@ impl Sharding {
         self.shards.get(server).map_or(0, |shard| *shard as u64 + 1)
     }
 
-    /// `copiers` has a server of each replica group, under the group's name. Replicas may come and go.
+    /// Gives a digest that changes if rows would go to other shards. `copiers` has one server of each shard, under the name of its
+    /// replica group, so adding or removing a replica does not change the digest.
     pub(crate) fn digest(&self, copiers: &BTreeMap<String, &ServerUuid>) -> Digest {
         let start = Canonical::new("rebalance/v1").text(self.key.as_deref().unwrap_or_default());
         let each = copiers.values().map(|server| self.remainders(server));
         each.fold(start, |all, own| all.number(own.start).number(own.end)).digest()
     }
 
-    /// Why no statement can send rows as the Distributed table with these columns does, to a table with so many replica groups.
+    /// Says why the copy cannot route rows as the Distributed table does, if it cannot. `forwarded` describes that table, and `groups`
+    /// is the number of replica sets that the local table has.
     pub(crate) fn routing_objection(&self, forwarded: &Structure, groups: usize) -> Option<String> {
         if groups != self.weights.len() {
             return Some(
@@ -88,7 +92,7 @@ impl Sharding {
         Some(format!("has an unusable sharding key: {why}; choose another key"))
     }
 
-    /// The Distributed tables that send the target's rows elsewhere, and the other tables that are sharded alike.
+    /// Finds the Distributed tables that shard the target's rows by another key, and the other tables that are sharded by the same key.
     pub(crate) fn neighbours(&self, inlets: &Inlets, activity: &ActivityAnswer) -> Neighbours {
         let mut all = Neighbours::default();
         for forwarder in activity.members.iter().flat_map(|it| &it.forwarders) {
@@ -115,7 +119,7 @@ impl Sharding {
 pub(crate) struct Neighbours {
     pub(crate) misrouting: BTreeSet<TableName>,
     pub(crate) alike: BTreeSet<TableName>,
-    /// Every local table that has a Distributed table with a sharding key, with the name and the sharding of that.
+    /// Maps each local table to a Distributed table over it that has a sharding key, and to that table's sharding.
     pub(crate) sharded: BTreeMap<TableName, (TableName, Sharding)>,
 }
 
@@ -132,12 +136,12 @@ fn key_on(
     Ok(deterministic(&Distributed::key_over(create, target, cluster, &layout.macros)?))
 }
 
-/// None for a random key.
+/// Gives the sharding key as SQL, or `None` if it is random.
 fn deterministic(key: &[Token]) -> Option<String> {
     let key = without_redundant(key);
     let is_random =
         |it: &Token| ["rand", "rand32", "rand64", "generateUUIDv4"].iter().any(|name| it.is_word(name));
-    // With a number, as in `rand() % 2`, it may be meant to reach only some shards.
+    // A key with a number, such as `rand() % 2`, does not count as random, because it may be meant to reach only some shards.
     let has_number = key.iter().any(|it| matches!(it, Token::Number(_)));
     (has_number || !key.iter().any(is_random)).then(|| render(&key))
 }

@@ -1,4 +1,4 @@
-//! Y-1, Y-5: what the definition of the target, or of the candidate, says about its rows.
+//! Parses the definition of the old or the new table into what a rebuild needs: its engine, keys, columns and TTLs (Y-1, Y-5).
 
 use super::aggregates::{named_by, plain};
 use super::column::Column;
@@ -11,7 +11,8 @@ use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
 
-/// Functions that name the period of a time. Each period lies within one of every later kind.
+/// The functions that round a time to a period, from the shortest period to the longest. Each period lies within one period of every
+/// later entry.
 const PERIODS: [&[&str]; 6] = [
     &["toStartOfMinute"],
     &["toStartOfHour"],
@@ -21,7 +22,7 @@ const PERIODS: [&[&str]; 6] = [
     &["toYear", "toStartOfYear"],
 ];
 
-/// What the catalog says of a table beyond its CREATE.
+/// A table's columns and keys, as `system.columns` and `system.tables` show them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Structure {
     pub columns: Vec<Column>,
@@ -49,22 +50,23 @@ pub struct Expiry {
     pub condition: String,
 }
 
-/// One of the two tables. Expressions are SQL over its own columns.
+/// The parsed definition of the old or the new table. Its expressions are SQL over its own columns.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Side {
     pub name: TableName,
     pub family: Family,
     pub(super) columns: Vec<Column>,
-    /// The engine's own arguments.
+    /// The engine's arguments, without the Keeper path and the replica name.
     pub(super) arguments: Vec<String>,
     pub(super) sorting_key: Vec<String>,
     pub(super) partition_key: Vec<String>,
     pub(super) expiry: Vec<Expiry>,
     /// The TTLs that move rows to a disk or a volume.
     pub(super) moves: Vec<String>,
-    /// A merge may remove tombstones.
+    /// The table has a `merge_with_cleanup` setting, so a merge may remove the rows that `is_deleted` marks.
     pub(super) cleans_up: bool,
-    /// A lightweight DELETE would fail, drop the projections of the parts that it changes, or leave its rows in them.
+    /// The table has a projection. A lightweight DELETE would then fail, drop the projection from the parts that it changes, or leave
+    /// the deleted rows in it.
     pub(crate) forbids_masks: bool,
 }
 
@@ -138,7 +140,7 @@ impl Side {
         self.family != Family::Plain
     }
 
-    /// Merges combine the rows that agree in these expressions.
+    /// Gives the sorting key and the partition key. An engine that merges rows combines those that agree in all of these expressions.
     pub(super) fn identity(&self) -> Vec<String> {
         [self.sorting_key.as_slice(), &self.partition_key].concat()
     }
@@ -159,7 +161,7 @@ impl Side {
             || reads(expression, &self.columns).iter().all(is_in_key)
     }
 
-    /// Of a ReplacingMergeTree.
+    /// The version column of a ReplacingMergeTree.
     pub fn version(&self) -> Option<&String> {
         self.arguments.first().filter(|_| self.family == Family::Replacing)
     }
@@ -200,13 +202,15 @@ impl Side {
         !self.columns.iter().any(|it| it.name.starts_with(&format!("{map}Map.")) && self.has_in_keys(it))
     }
 
-    /// The plain name of the function with which merges combine this column's values.
+    /// Gives the function with which merges combine this column's values, in lower case and without combinators. Gives `None` if they
+    /// do not combine them.
     pub(super) fn merge_of(&self, column: &Column) -> Option<String> {
         let own = if self.is_in_summed_map(column) { "sumMap" } else { "sum" };
         self.combines(column).then(|| plain(named_by(column).as_deref().unwrap_or(own)))
     }
 
-    /// The columns in which a merge of sums or states keeps the value of any of its rows.
+    /// Gives the columns of a SummingMergeTree or AggregatingMergeTree that are neither keys nor aggregated, so that a merge keeps an
+    /// arbitrary row's value. Gives `None` if there are none.
     pub(crate) fn arbitrary_columns(&self) -> Option<Vec<&str>> {
         let mut columns = self.stored_columns();
         columns
@@ -215,7 +219,7 @@ impl Side {
         (matches!(self.family, Family::Summing | Family::Aggregating) && !names.is_empty()).then_some(names)
     }
 
-    /// Whether a merge can leave nothing of its parts.
+    /// Whether a merge can remove all rows of the parts that it merges.
     pub(super) fn may_empty_parts(&self) -> bool {
         !self.expiry.is_empty() || self.cleans_up || self.family == Family::Summing || self.sign().is_some()
     }
@@ -231,7 +235,8 @@ fn is_coarser_period(coarse: &str, fine: &str) -> bool {
     period(coarse).zip(period(fine)).is_some_and(|(coarse, fine)| coarse.0 >= fine.0 && coarse.1 == fine.1)
 }
 
-/// From 26.x, the server keeps brackets that the author has written around `tuple()`.
+/// Splits a key into its elements, after removing any outer brackets and `tuple(…)`. From 26.x, the server keeps brackets that the
+/// author has written around `tuple()`.
 fn key_elements(key: &str) -> Vec<String> {
     let tokens = tokenize(key).unwrap_or_default();
     let mut key = tokens.as_slice();

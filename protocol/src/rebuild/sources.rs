@@ -1,7 +1,7 @@
-//! Y-2, Y-12: the tables whose rows a rebuild copies. That is the target, and in a backfill the source of each view.
+//! The tables whose rows a rebuild copies: the old table, and in a backfill the source table of each view (Y-2, Y-12).
 //!
-//! The record keeps the progress of all of them in one map. Its key is a partition's id, and for a view's source that id after the
-//! number of the view, as in `0/202601`. A rebalance that copies in two passes (Y-14) has `m/202601` for the first one.
+//! The Keeper record keeps the progress of all of them in one map, by partition id. For a view's source, the id has the view's number
+//! as a prefix, as in `0/202601`. A rebalance that copies in two passes uses `m/202601` for the first one (Y-14).
 
 use super::query;
 use crate::observation::parts::{Ends, Part, Parts};
@@ -11,14 +11,15 @@ use crate::types::canonical::{Canonical, Digest};
 use crate::types::identity::Names;
 use std::collections::BTreeSet;
 
-/// How the keys of [`Pass::Moving`](super::method::Pass::Moving) begin.
+/// The prefix of the partition ids under which the Keeper record tracks a rebalance's first pass,
+/// [`Pass::Moving`](super::method::Pass::Moving).
 pub const MOVING: &str = "m/";
 
 /// One table that the copy reads on one server.
 #[derive(Debug)]
 pub(crate) struct Source<'a> {
     pub(crate) table: &'a Table,
-    /// How the keys of its partitions begin.
+    /// The prefix that this table's partition ids have in the Keeper record, such as `0/`.
     prefix: String,
     /// A backfill copies only these partitions of the target.
     only: Option<&'a BTreeSet<String>>,
@@ -44,12 +45,12 @@ impl<'a> Source<'a> {
             .collect()
     }
 
-    /// Gives these block numbers of the table under the keys of their partitions.
+    /// Adds this source's prefix to each partition id in `blocks`.
     pub(crate) fn keyed(&self, blocks: &Ends) -> Ends {
         blocks.iter().map(|(id, block)| (format!("{}{id}", self.prefix), *block)).collect()
     }
 
-    /// All parts that are to be copied from these sources, under the keys of their partitions.
+    /// Gives all parts to copy from these sources as one list, with each source's prefix on its partition ids.
     pub(crate) fn parts(sources: &[Self]) -> Parts {
         let mut all = Parts::default();
         for source @ Self { table, prefix, only } in sources {
@@ -75,12 +76,13 @@ pub(crate) fn moving(id: &str) -> String {
     format!("{MOVING}{id}")
 }
 
-/// It is empty for a partition of the target itself.
+/// Gives the prefix of a partition id in the Keeper record, such as `0/` for `0/202601`. It is empty for a partition of the old table
+/// itself.
 pub(crate) fn prefix_of(key: &str) -> &str {
     &key[..key.find('/').map_or(0, |at| at + 1)]
 }
 
-/// Asks for both tables, and for these views and their sources.
+/// Builds the request for a snapshot of the old and the new table, these views and their source tables.
 pub(crate) fn request(names: &Names, routes: &[Route]) -> SnapshotRequest {
     SnapshotRequest {
         others: routes.iter().map(|it| it.view.clone()).collect(),

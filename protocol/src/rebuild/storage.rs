@@ -1,4 +1,4 @@
-//! Y-19: whether a server has room for the copy, and can drop the old table later.
+//! Checks whether a server has the disk space for the copy, and can drop the old table later (Y-19).
 
 use super::changes::Partitions;
 use super::chunk::scaled;
@@ -12,23 +12,23 @@ use crate::types::rule::Rule;
 use std::collections::BTreeMap;
 
 const MUTATES_PLAIN_REWRITABLE_FROM: (u32, u32) = (26, 11);
-/// A smaller copy does not show how well the new table compresses.
+/// The copy must have written this much before its size is used to estimate how well the new table compresses.
 pub(crate) const MEASURED_BYTES_MIN: u64 = 1 << 20;
-/// Object storage reports more free space than this.
+/// A volume that reports this much free space is object storage, and counts as unlimited.
 const ENDLESS_BYTES: u64 = 1 << 62;
 
-/// Of one server. Bytes are those on disk.
+/// One server's volumes and limits, and the space that the two tables take there. Sizes are bytes on disk.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Storage {
     pub server: String,
     pub version: String,
     pub policies: Both<String>,
-    /// Of the candidate's storage policy, in their order.
+    /// The volumes of the new table's storage policy, in their order.
     pub volumes: Vec<Volume>,
-    /// A `Replicated` database would run a MOVE PARTITION on every server, and stall on one that cannot.
+    /// The table is in a `Replicated` database, which would run a MOVE PARTITION on every server, and stall on one that cannot do it.
     pub shares_moves: bool,
     pub target_bytes: u64,
-    /// `max_table_size_to_drop`, or 0.
+    /// The server's `max_table_size_to_drop`, or 0 for no limit.
     pub drop_bytes_max: u64,
     /// The server's defaults for the settings that limit a table's parts.
     pub part_limits: BTreeMap<String, u64>,
@@ -42,15 +42,16 @@ pub struct Volume {
     /// By `move_factor`, the server moves parts to the next volume while less than this is free.
     pub kept_free: u64,
     pub used: Both<u64>,
-    /// The size of the candidate's parts that are outdated, or that a TTL moves.
+    /// The bytes that will soon be free again: the new table's parts that are outdated, or that a TTL moves to another volume.
     pub leaving: u64,
-    /// The size of the candidate's new parts that would merge in a rest.
+    /// The size of the new table's freshly copied parts, which will merge when the copy next allows merges.
     pub unmerged: u64,
-    /// They are read only if the policy has several volumes, or one that avoids merges.
+    /// What each partition of either table stores on this volume. This is filled only if the policy has several volumes, or one with
+    /// `prefer_not_to_merge`.
     pub partitions: Both<BTreeMap<String, Stored>>,
-    /// It has `prefer_not_to_merge`.
+    /// The volume has `prefer_not_to_merge`.
     pub avoids_merges: bool,
-    /// One of its disks has the metadata type `plain_rewritable`.
+    /// One of the volume's disks has the metadata type `plain_rewritable`.
     pub is_plain_rewritable: bool,
 }
 
@@ -63,13 +64,13 @@ pub struct Stored {
     pub uncompressed_bytes: u64,
 }
 
-/// How much room the rest of the copy will probably need on one volume, with its reserve.
+/// How much space the rest of the copy will probably need on one volume, including a reserve for other tables.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Forecast {
     pub volume: String,
     pub server: String,
-    /// Object storage has no limit.
+    /// The free bytes, or `None` for object storage, which has no limit.
     pub free: Option<u64>,
     pub needed: u64,
 }
@@ -89,7 +90,8 @@ impl Forecast {
 }
 
 impl Storage {
-    /// After any interruption, the copy deletes its unproved rows with a mutation.
+    /// Fails if the new table is on a disk that cannot run mutations. After any interruption, the copy needs one to delete its
+    /// unverified rows.
     pub(crate) fn check_mutations(&self) -> Result<(), Finding> {
         if line(&self.version) >= Some(MUTATES_PLAIN_REWRITABLE_FROM)
             || !self.volumes.iter().any(|it| it.is_plain_rewritable)
@@ -107,31 +109,34 @@ impl Storage {
         self.volumes.iter().map(|it| it.used.new).sum()
     }
 
-    /// New rows land on the first volume, or on a later one by a TTL.
+    /// Gives the volumes that copied rows can land on: the first, and each later one that the new table already uses, as it may through
+    /// a TTL.
     pub(crate) fn volumes_in_use(&self) -> impl Iterator<Item = &Volume> {
         self.volumes.iter().enumerate().filter(|(at, it)| *at == 0 || it.used.new > 0).map(|(_, it)| it)
     }
 
-    /// The room that stays for other tables. It lets a small table be rebuilt on a disk that is nearly full.
+    /// Gives the space that the copy leaves free for other tables: a tenth of the volume, but at most a fifth of the table. The cap
+    /// lets a small table be rebuilt on a disk that is nearly full.
     fn reserve(&self, volume: &Volume) -> u64 {
         let reserve = (volume.total / 10).min(self.target_bytes.max(self.candidate_bytes()) / 5);
-        // With more, the copy would wait for room that the server sees no reason to make.
+        // Stay below what `move_factor` keeps free. Otherwise the copy would wait for space that the server sees no reason to free.
         if volume.kept_free > 0 { reserve.min(volume.kept_free / 2) } else { reserve }
     }
 
-    /// The least room above the reserve on a volume in use.
+    /// Gives the free space beyond the reserve for other tables, on the fullest volume that the copy writes to.
     pub(crate) fn spare(&self) -> u64 {
         self.volumes_in_use().map(|it| it.free.saturating_sub(self.reserve(it))).min().unwrap_or(u64::MAX)
     }
 
-    /// It blocks if so many bytes would take some of the reserve, or waits if the server is making room.
+    /// Fails if writing `bytes` to the volume would use up space that is reserved for other tables. The error is only a wait if the
+    /// server is about to free enough space.
     pub(crate) fn check_room(&self, what: &str, volume: &Volume, bytes: u64) -> Result<(), Finding> {
         let (Volume { name, free, .. }, server) = (volume, &self.server);
         let needed = bytes + self.reserve(volume);
         if bytes == 0 || needed <= *free {
             return Ok(());
         }
-        // No TTL moves parts on from the last of several volumes.
+        // Do not wait for parts to leave the last of several volumes, because no TTL moves them any further.
         let is_last = self.volumes.len() > 1 && self.volumes.last() == Some(volume);
         let is_making_room = needed <= volume.kept_free || (needed <= free + volume.leaving && !is_last);
         let [needed, free] = in_gibibytes(needed, *free);
@@ -147,14 +152,15 @@ impl Storage {
         Err(Rule::Y19.blocks(ErrorCode::CapabilityMissing, message))
     }
 
-    /// There is one if not even the first chunk could start, and the server is making no room.
+    /// Gives an error if the first volume has no space even for the start of the copy, and the server is not freeing any.
     pub(crate) fn objection_to_the_start(&self) -> Option<Finding> {
         self.check_room("the copy", self.volumes.first()?, 1)
             .err()
             .filter(|it| it.severity == Severity::Block)
     }
 
-    /// Spreads a candidate of this size over the volumes as the target is spread, or else puts it on the first.
+    /// Estimates the space that a new table of `final_bytes` still needs on each volume. With `keeps_tiers` it is spread over the
+    /// volumes like the old table, and otherwise it goes to the first.
     pub(crate) fn forecast(&self, final_bytes: u64, keeps_tiers: bool) -> Vec<Forecast> {
         let cold = |volume: &Volume| {
             if keeps_tiers { scaled(final_bytes, volume.used.old, self.target_bytes) } else { 0 }
@@ -176,13 +182,14 @@ impl Storage {
         all
     }
 
-    /// Whether cold rows should stay cold, because the definition changes neither the policy nor the TTLs that move rows, and the
-    /// server can move them alone.
+    /// Whether the copy should put rows on the same volumes as in the old table. That needs the same storage policy and TTL moves in
+    /// both tables, and servers that can each move partitions on their own.
     pub(crate) fn keeps_tiers(&self, mapping: &Mapping) -> bool {
         self.policies.old == self.policies.new && mapping.old.moves == mapping.new.moves && !self.shares_moves
     }
 
-    /// The target's partitions that have three quarters of their rows on this volume, on these servers together. Late rows are hot.
+    /// Gives the old table's partitions that have at least three quarters of their rows on this volume, on these servers together. Not
+    /// all rows need be there, because late inserts land on the first volume.
     pub(crate) fn partitions_on(servers: &[&Self], volume: &str) -> Partitions {
         let mut balance: BTreeMap<&String, i128> = BTreeMap::new();
         for own in servers.iter().flat_map(|it| &it.volumes) {
@@ -194,8 +201,8 @@ impl Storage {
         balance.into_iter().filter(|(_, balance)| *balance >= 0).map(|(id, _)| id.clone()).collect()
     }
 
-    /// Gives the volume for each partition of the candidate that has parts before its home, which is a position among the volumes.
-    /// A volume that drains itself never has much room, so a partition that does not fit there goes to the next.
+    /// Plans the MOVE PARTITIONs of the new table. `homes` has the index of the volume on which each partition belongs, and a partition
+    /// moves if it has parts on an earlier one. If it does not fit on a volume that `move_factor` empties, it goes to the next.
     pub(crate) fn moves(&self, homes: BTreeMap<String, usize>) -> Result<Vec<(String, &Volume)>, Finding> {
         let (mut moves, mut planned) = (Vec::new(), vec![0; self.volumes.len()]);
         for (id, home) in homes {
@@ -217,7 +224,7 @@ impl Storage {
         Ok(moves)
     }
 
-    /// Says what will be different about the cold rows.
+    /// Warns if rows on the old table's later (cold) volumes will end up on the first volume, or in many small parts.
     pub(crate) fn tier_warning(&self, mapping: &Mapping, mixes_tiers: bool) -> Option<String> {
         let first = self.volumes.first().filter(|it| it.used.old < self.target_bytes)?;
         let rows = if self.shares_moves {
@@ -251,14 +258,14 @@ pub(super) fn start_merges(storage: &Storage, volume: &Volume) -> String {
     )
 }
 
-/// Gives a need and the free space as text. Only the need is rounded up, so that it never seems to fit.
+/// Formats the needed and the free space in GiB. Only the need is rounded up, so that a shortage never looks like a fit.
 fn in_gibibytes(needed: u64, free: u64) -> [String; 2] {
     let (digits, steps): (usize, u128) = if needed < 1 << 30 { (3, 1_000) } else { (1, 10) };
     let both = [(u128::from(needed) * steps).div_ceil(1 << 30), (u128::from(free) * steps) >> 30];
     both.map(|it| format!("{}.{:0digits$} GiB", it / steps, it % steps))
 }
 
-/// The next rows may compress worse.
+/// Adds 20% to an estimated size, because the next rows may compress worse.
 pub(crate) fn with_margin(bytes: u64) -> u64 {
     bytes + bytes / 5
 }

@@ -1,5 +1,5 @@
-//! Y-2: the newest parts of the partitions that get inserts. They merge all the time, so where a merge of copied with uncopied
-//! rows would void the partition, they are left for the pause.
+//! Decides which of the newest parts (the *tail*) of a busy partition are copied only once inserts are paused. These parts merge all
+//! the time, and with some engines a merge of copied with uncopied rows forces the partition to be copied again (Y-2).
 
 use super::unit::Unit;
 use crate::observation::parts::{Ends, Parts};
@@ -7,16 +7,17 @@ use std::collections::BTreeMap;
 
 /// A partition counts as written to for this long after its last insert.
 const WRITTEN_MS: u64 = 60_000;
-/// At first, so much of all tails together is left for the pause.
+/// The initial size of the newest parts, in all busy partitions together, that are copied only once inserts are paused.
 pub(crate) const BYTES: u64 = 16 << 20;
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Tails {
-    /// At the last look.
+    /// The block number at which each partition ended when `watch` was last called.
     ends: Option<Ends>,
     /// When each partition was last seen to grow.
     written_ms: BTreeMap<String, u64>,
-    /// How often a merge has reached below the tails all the same. Each time they get four times as long.
+    /// How often a merge has combined copied rows with uncopied ones, although the newest parts were held back. Each time, four times
+    /// as much is held back.
     pub(crate) overruns: u32,
 }
 
@@ -29,7 +30,8 @@ impl Tails {
         self.written_ms.retain(|_, at_ms| now_ms < *at_ms + WRITTEN_MS);
     }
 
-    /// The first block of a partition that is left for the pause. At first, all that is left has up to `bytes`.
+    /// Gives the block from which this partition is copied only once inserts are paused, or `None` if nothing is held back. `bytes` is
+    /// the initial budget, which all busy partitions share.
     pub(crate) fn start(&self, source: &Parts, id: &str, unit: Unit, bytes: u64) -> Option<u64> {
         let room = match unit {
             _ if !self.written_ms.contains_key(id) => return None,

@@ -1,9 +1,9 @@
-//! Y-2: how many threads the statements of a rebuild get.
+//! Chooses how many threads the statements of a rebuild get (Y-2).
 
 pub(crate) const DEFAULT: u64 = 4;
-/// Each further thread needs about this much memory, and makes a sorted chunk larger by as much.
+/// Each further thread of the copy needs about this much memory.
 const THREAD_BYTES: u64 = 64 << 20;
-/// More threads would save little time on a smaller table.
+/// From this table size on, the user is advised to allow more threads. They would save little time on a smaller table.
 const LARGE_TABLE_BYTES: u64 = 10 << 30;
 
 /// What one server allows the `rebuildUser`.
@@ -11,15 +11,15 @@ const LARGE_TABLE_BYTES: u64 = 10 << 30;
 #[non_exhaustive]
 pub struct Allowance {
     pub cores: u64,
-    /// The lowest maximum that the profile has for a setting of threads.
+    /// The lowest `MAX` constraint that the user's profile has on a thread setting, such as `max_threads`.
     pub threads: Option<u64>,
     /// The profile has a `CONST` constraint on a setting of threads.
     pub has_fixed_threads: bool,
     pub memory_bytes: Option<u64>,
 }
 
-/// Gives the threads for a table of this size, and what the user should know about them. A server would refuse a statement that
-/// asks for more than the profile allows. With 0, the profile decides.
+/// Gives the number of threads for a table of this size, and a warning or advice for the user. The number stays within the profile's
+/// constraints, because a server would refuse the statement otherwise. With 0, the profile decides.
 pub(crate) fn choose(wanted: Option<u64>, servers: &[Allowance], table_bytes: u64) -> (u64, Option<String>) {
     if servers.iter().any(|it| it.has_fixed_threads) {
         let why = "maxThreads has no effect, because the profile of the rebuildUser fixes the threads";

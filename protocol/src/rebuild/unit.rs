@@ -2,15 +2,16 @@
 
 use super::side::{Expiry, Family, Side};
 
-/// What the copy can tell apart in the target. If copied and uncopied rows meet in one unit, its partition is copied again.
+/// The smallest piece of the old table that the copy can track as copied or not. If a merge puts copied and uncopied rows into one such
+/// piece, their partition is copied again.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Unit {
-    /// Each row keeps its block number through merges.
+    /// The copy tracks single inserts, because each row keeps its `_block_number` through merges.
     #[default]
     Block,
-    /// A merge combines or cancels the rows of different blocks.
+    /// The copy tracks whole parts, because a merge combines or cancels the rows of different inserts.
     Part,
-    /// The candidate would not merge the rows as the target does, so the copy reads them with FINAL.
+    /// The copy reads whole partitions with FINAL, because the new table would not merge the rows as the old one does.
     Partition,
 }
 
@@ -24,7 +25,8 @@ impl Unit {
     }
 }
 
-/// Otherwise a row can replace a copied one, and be removed before the copy has read it.
+/// Whether this ReplacingMergeTree never removes a key's newest row before its older ones, by a cleanup or a TTL. Otherwise a row could
+/// replace a copied one, and vanish before the copy has read it.
 fn keeps_newest_row(old: &Side) -> bool {
     let key = old.identity();
     let with_version = Vec::from_iter(key.iter().chain(old.version()).cloned());

@@ -1,4 +1,5 @@
-//! Y-17: the ClickHouse workload in which writers wait for the switch, and what it needs of a server.
+//! Holds inserts in a ClickHouse workload during the switch, so that they wait instead of failing, and checks that a server can do so
+//! (Y-17).
 //!
 //! A query takes a slot of its workload before it looks up its table, so an insert that waits there reaches the new table. The
 //! operator closes a workload by lowering its rate. It never changes the number of slots, which can crash a busy server.
@@ -15,14 +16,14 @@ use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-/// The first server line whose query slots are tested.
+/// The oldest ClickHouse version with which holding queries in a workload is tested.
 const TESTED_FROM: (u32, u32) = (25, 8);
 const SLOTS: &str = "max_concurrent_queries";
 const PER_SECOND: &str = "max_queries_per_second";
 const BURST: &str = "max_burst_queries";
-/// This admits one query in eleven days. A rate of 0 would mean no limit.
+/// The `max_queries_per_second` of a closed workload, which admits one query in eleven days. A rate of 0 would mean no limit.
 const CLOSED: &str = "0.000001";
-/// Each right of the operator's user, with its purpose.
+/// The grants that the operator's user needs for `holdWriters`, each with its purpose.
 pub const WORKLOAD_RIGHTS: [(&str, &str); 3] = [
     ("CREATE WORKLOAD", "a rebuild closes the writers' workload for its switch, and opens it again"),
     ("DROP WORKLOAD", "CREATE OR REPLACE needs it too"),
@@ -34,13 +35,13 @@ pub(crate) const SET_UP: &str = "The platform team runs the statements that `gra
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct Workload {
     pub name: String,
-    /// It is empty for the root.
+    /// The name of the parent workload. It is empty for the root.
     pub parent: String,
     pub create_query: String,
 }
 
 impl Workload {
-    /// Where the definition has the value of this setting, provided that it has exactly one, and that is a limit.
+    /// Gives the byte range of this setting's value in `create_query`, provided that the setting occurs once and is a positive number.
     fn value_at(&self, setting: &str) -> Option<Range<usize>> {
         let (before, after) = self.create_query.split_once(&format!(" {setting} = "))?;
         let value = after.split([',', ' ']).next()?;
@@ -54,7 +55,7 @@ impl Workload {
         Some(Rate { per_second: value(PER_SECOND)?, burst: value(BURST)? })
     }
 
-    /// How many queries it runs at once.
+    /// The workload's `max_concurrent_queries`.
     pub(crate) fn slots(&self) -> Option<u64> {
         self.create_query[self.value_at(SLOTS)?].parse().ok()
     }
@@ -63,7 +64,7 @@ impl Workload {
         self.rate().is_some_and(|it| it.per_second.parse::<f64>() == CLOSED.parse())
     }
 
-    /// What follows `CREATE WORKLOAD` in a definition that differs from this one only by its rate.
+    /// Gives this workload's definition with another rate and burst, without the leading `CREATE WORKLOAD`.
     pub(crate) fn with_rate(&self, rate: &Rate) -> Option<String> {
         let mut changed = self.clone();
         for (setting, value) in [(PER_SECOND, &rate.per_second), (BURST, &rate.burst)] {
@@ -78,7 +79,8 @@ fn is_limit(value: &str) -> bool {
     value.parse::<f64>().is_ok_and(|it| it > 0.0 && it.is_finite())
 }
 
-/// Each server gets another burst below 1. Servers that then show the same one share their workloads through Keeper.
+/// Gives the rate that stops a workload from admitting queries. Each server gets a different burst below 1, so servers that later show
+/// the same burst must share their workloads through Keeper.
 pub(crate) fn closed_rate(server: usize) -> Rate {
     Rate { per_second: CLOSED.to_owned(), burst: format!("0.001{server:03}") }
 }
@@ -86,13 +88,13 @@ pub(crate) fn closed_rate(server: usize) -> Rate {
 /// What is going on in a workload on one server.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Traffic {
-    /// It is the default if the server has no such workload.
+    /// The workload's definition. Its fields are empty if the server has no such workload.
     pub workload: Workload,
     /// The scheduler admits no further query.
     pub is_throttled: bool,
-    /// No query has a slot.
+    /// No query holds one of the workload's `max_concurrent_queries` slots.
     pub is_vacant: bool,
-    /// These include the flushes of asynchronous inserts, which take no slot.
+    /// The queries that are running in the workload, including flushes of asynchronous inserts, which take no slot.
     pub running: Vec<Occupant>,
 }
 
@@ -110,15 +112,15 @@ impl Traffic {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct Occupant {
     pub id: String,
-    /// It is empty for the flush of asynchronous inserts.
+    /// The query's user. It is empty for a flush of asynchronous inserts.
     pub user: String,
     pub elapsed_ms: u64,
-    /// It is an insert with `distributed_foreground_insert`, so it may be waiting for a slot on another shard.
+    /// The query is an insert with `distributed_foreground_insert`, so it may be waiting for a slot on another shard.
     pub is_foreground: bool,
 }
 
 impl Occupant {
-    /// How the status names it.
+    /// Describes this query for a status message.
     pub(crate) fn text(&self) -> String {
         let what = match self.user.as_str() {
             "" => "an asynchronous insert".to_owned(),
@@ -142,7 +144,8 @@ pub struct Scheduler {
     pub own_workloads: BTreeSet<String>,
     /// The grants of the operator's user.
     pub grants: Vec<Grant>,
-    /// The group that includes each right, such as `CREATE` for `CREATE WORKLOAD`. That differs between versions.
+    /// Maps each privilege to the wider one that includes it, such as `CREATE WORKLOAD` to `CREATE`. That differs between ClickHouse
+    /// versions.
     pub groups_of_rights: BTreeMap<String, String>,
 }
 
@@ -159,7 +162,7 @@ impl Scheduler {
         self.workloads.iter().any(|it| it.parent == name)
     }
 
-    /// What stands against this workload, and cannot be remedied by creating or granting something.
+    /// Says why this workload cannot hold inserts on this server, for the reasons that no CREATE or GRANT would fix.
     pub fn misfit(&self, name: &str) -> Option<Finding> {
         let lacks_a_limit = |it: &Workload| it.rate().is_none() || it.value_at(SLOTS).is_none();
         let (why, remedy) = if !self.is_supported() {

@@ -1,4 +1,4 @@
-//! Y-4, Y-9: the tables through which rows reach the target, and what a pause does to their writers.
+//! Finds the tables through which rows reach the rebuilt table, and works out what pausing its inserts does to each client (Y-4, Y-9).
 
 use super::inserts::{Insert, forwarded_misfit};
 use super::kafka;
@@ -17,20 +17,20 @@ use crate::types::rule::Rule;
 use crate::types::text::printable;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Engines that store nothing for good, and whose inserts the operator can wait for.
+/// The engines that only pass rows on to other tables, and whose running inserts the operator can wait for.
 const PASSING: [&str; 7] =
     ["MaterializedView", "Null", "Distributed", "Buffer", "Alias", "Proxy", "StorageProxy"];
 const FEEDERS_MAX: usize = 64;
-/// A client chooses its own name.
+/// A client's name is cut to this length in messages, because the client can send any text.
 const CLIENT_BYTES_MAX: usize = 48;
-/// The first server line whose Kafka consumers are tested under a pause.
+/// The oldest ClickHouse version whose Kafka tables are tested to lose no message while inserts are paused.
 const KAFKA_TESTED_FROM: (u32, u32) = (25, 8);
 
-/// The workload in which writers wait.
+/// The ClickHouse workload in which inserts wait during the switch, if the spec has `holdWriters`.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Waiting<'a> {
     pub(crate) workload: &'a str,
-    /// When it opens, so many waiting queries start at once.
+    /// The workload's `max_concurrent_queries`. This many waiting queries start at once when it opens again.
     pub(crate) slots: u64,
 }
 
@@ -43,7 +43,8 @@ impl Writer {
         Effect { risk, text, client: self.client_name(), last_ms: self.seen.last_ms, could_wait: false }
     }
 
-    /// Whether the same client has sent the same statement in this workload, and only after the last of these inserts.
+    /// Whether this client has since moved into the workload: it has sent the same statement there, and only after its last insert
+    /// outside.
     fn has_joined(&self, workload: &str, all: &[Self]) -> bool {
         let is_held_twin =
             |it: &&Self| it.workload == workload && it.client == self.client && it.query == self.query;
@@ -52,7 +53,7 @@ impl Writer {
     }
 }
 
-/// What applies to the inserts that a server makes by itself.
+/// A server's version and default settings, which apply to the inserts that it makes by itself, such as those of a Kafka table.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Profile {
     pub version: String,
@@ -64,15 +65,15 @@ pub struct Profile {
 pub(crate) struct Effect {
     risk: Option<Risk>,
     text: String,
-    /// It is empty for a table.
+    /// The client's name. It is empty if the writer is a table or a view.
     client: String,
     /// The time of the client's last insert, or 0.
     last_ms: u64,
-    /// The risk would be gone if the writer waited in a workload.
+    /// The risk would be gone if the client's inserts waited in a workload (`holdWriters`) instead of being refused.
     could_wait: bool,
 }
 
-/// Gives a line for each effect and client. Those with a risk come first.
+/// Formats one line of the preview for each effect and client. Effects that carry a risk come first.
 pub(crate) fn lines(effects: BTreeSet<Effect>) -> Vec<String> {
     let mut effects = Vec::from_iter(effects.into_iter().rev());
     effects.dedup_by(|earlier, last| earlier.text == last.text && earlier.client == last.client);
@@ -87,7 +88,8 @@ pub(crate) fn lines(effects: BTreeSet<Effect>) -> Vec<String> {
     effects.into_iter().map(line).collect()
 }
 
-/// The first of these whose risk is not accepted. `offer` is the remedy for a writer that could wait.
+/// Gives an error for the first effect whose risk is not in `spec.accept`. `offer` is added as the remedy if waiting in a workload
+/// would remove that risk.
 pub(crate) fn unaccepted(
     effects: &BTreeSet<Effect>,
     accepted: &BTreeSet<Risk>,
@@ -100,17 +102,17 @@ pub(crate) fn unaccepted(
     })
 }
 
-/// The ways into a target.
+/// The tables and views through which inserted rows reach the table that is rebuilt.
 #[derive(Debug)]
 pub(crate) struct Inflow<'a> {
     inlets: Inlets,
-    /// Once for each server that has them.
+    /// The definitions of those tables and views, once for each server that has them.
     tables: Vec<&'a Table>,
     is_sharded: bool,
 }
 
 impl<'a> Inflow<'a> {
-    /// `look` has the tables of `inlets`.
+    /// `snapshot` must include the tables that `inlets` names.
     pub(crate) fn new(inlets: Inlets, snapshot: &'a TableSnapshot, is_sharded: bool) -> Self {
         let tables =
             snapshot.servers.iter().flat_map(|server| &server.tables).filter(|it| inlets.has(&it.name));
@@ -121,12 +123,13 @@ impl<'a> Inflow<'a> {
         self.tables.iter().any(|it| it.name == *table && it.engine.ends_with(engine))
     }
 
-    /// A stored table refuses an insert before anything behind it gets a row.
+    /// Gives the tables that an insert into `start` reaches, up to the first MergeTree table on each path. When that table is paused,
+    /// it refuses the insert before anything behind it gets a row.
     fn reached_from<'b>(&'b self, start: &'b TableName) -> BTreeSet<&'b TableName> {
         self.inlets.reached_from(start, |table| self.is(table, "MergeTree"))
     }
 
-    /// Each Kafka table, with the tables whose pause it meets first.
+    /// Gives each Kafka table with the tables that its rows reach, up to the first MergeTree table on each path.
     pub(crate) fn consumers(&self) -> BTreeMap<TableName, Vec<TableName>> {
         let consumers = self.tables.iter().filter(|it| kafka::is_consumer(it));
         consumers
@@ -134,8 +137,8 @@ impl<'a> Inflow<'a> {
             .collect()
     }
 
-    /// The stored tables that feed the target, the farthest level first. A hidden definition may conceal one, or how a
-    /// Kafka table commits.
+    /// Gives the MergeTree tables that feed the target through materialized views, grouped by distance, the farthest first. Fails if a
+    /// server hides a definition, which could conceal such a table or how a Kafka table commits.
     pub(crate) fn feeders(&self, allowed: &[DatabaseScope]) -> Result<Vec<Vec<(String, String)>>, Finding> {
         let undefined = self.tables.iter().filter(|it| it.create_query.is_empty()).map(|it| &it.name);
         hidden_definitions(self.inlets.hidden.iter().chain(undefined)).map_or(Ok(()), Err)?;
@@ -161,7 +164,8 @@ impl<'a> Inflow<'a> {
         Ok(levels.into_values().rev().collect())
     }
 
-    /// A table such as RabbitMQ or Memory, which has no pause and whose inserts no system table shows.
+    /// Gives an error if a table such as RabbitMQ or Memory feeds the target. Its inserts cannot be paused, and no system table shows
+    /// them.
     pub(crate) fn unpausable(&self) -> Option<Finding> {
         let Table { name: TableName { database, table }, engine, .. } = self.tables.iter().find(|it| {
             it.name.table.starts_with(".inner")
@@ -175,7 +179,8 @@ impl<'a> Inflow<'a> {
         Some(Rule::Y9.blocks(ErrorCode::DependentsPresent, message))
     }
 
-    /// Y-13: no view gives the rows of such a client, and the comparison misses those that the added history outweighs.
+    /// Gives an error if a client inserts into a backfill's target without passing a view. The backfill cannot recompute those rows,
+    /// and the comparison of totals misses their loss if it adds more than they had (Y-13).
     pub(crate) fn past_the_views(&self, writers: &[Writer]) -> Option<Finding> {
         let (user, TableName { database, table }) = writers.iter().find_map(|Writer { query, .. }| {
             let into = self.inlets.entered_by(query)?;
@@ -195,7 +200,8 @@ impl<'a> Inflow<'a> {
         self.tables.iter().any(|it| it.engine == "Buffer")
     }
 
-    /// `writers` is none if a server logs no queries. `mapping` is none if the candidate is refused anyway.
+    /// Works out what the pause and the new columns do to each client. `writers` is `None` if a server logs no queries, and `mapping`
+    /// is `None` if the new table is refused anyway.
     pub(crate) fn on_clients(
         &self,
         writers: Option<&[Writer]>,
@@ -209,7 +215,8 @@ impl<'a> Inflow<'a> {
                 .into();
         };
         let mut effects = BTreeSet::new();
-        // The flush of an asynchronous insert is logged beside the insert itself, which names the user and so goes first.
+        // An asynchronous insert is logged twice: with its user, and as the server's flush. Handle the entries with a user first, so
+        // that the message names the user.
         let (of_the_server, of_users): (Vec<_>, Vec<_>) =
             writers.iter().partition(|it| it.query.user.is_empty());
         let mut described = BTreeSet::new();
@@ -236,16 +243,18 @@ impl<'a> Inflow<'a> {
                 None => text.to_owned(),
             };
             let is_new = described.insert((into, risk, text.clone()));
-            // A risk counts for the whole hour, but a client that has joined the workload no longer gets an error.
+            // A risk stands for as long as the insert is in the last hour's log. A mere notice is dropped once the client has moved
+            // into the workload.
             let is_over = risk.is_none() && workload.is_some_and(|name| writer.has_joined(name, writers));
-            // The server only passes on rows of the other writers.
+            // The server's own inserts only pass on other clients' rows, so list them only if they add a new risk.
             if (risk.is_some() && is_new) || !(writer.query.user.is_empty() || is_over) {
                 effects.insert(Effect {
                     could_wait: waiting.0.is_none() && !writer.breaks_off,
                     ..effect(risk, &text)
                 });
             }
-            // When it flushes an asynchronous insert, it adds a column list that the client has not sent.
+            // Check only the clients' own statements: when the server flushes an asynchronous insert, it adds a column list that the
+            // client has not sent.
             let is_direct = self.inlets.is_end(into) && !writer.query.user.is_empty();
             let misfit = mapping.filter(|_| is_direct).and_then(|it| Insert::logged(writer).misfit(it));
             effects.extend(misfit.map(|text| effect(Some(Risk::ChangedColumns), &text)));
@@ -253,7 +262,7 @@ impl<'a> Inflow<'a> {
         effects
     }
 
-    /// Warns of the clients that the new columns harm or not, depending on their own code.
+    /// Warns of clients that may fail on the new columns. Whether they do depends on their own code.
     pub(crate) fn doubts(&self, writers: &[Writer], mapping: &Mapping) -> BTreeSet<String> {
         let is_direct = |it: &&Writer| {
             !it.query.user.is_empty()
@@ -266,7 +275,8 @@ impl<'a> Inflow<'a> {
         writers.iter().filter(is_direct).filter_map(warning).collect()
     }
 
-    /// A Distributed or Buffer table that nothing writes to is left out.
+    /// Finds the views, Distributed tables and Buffer tables whose rows would not fit the new table's columns. A Distributed or Buffer
+    /// table that nothing writes to is left out.
     pub(crate) fn on_forwarders(&self, writers: &[Writer], mapping: &Mapping) -> Vec<Effect> {
         let views = self.inlets.tables().filter(|it| self.is(it, "MaterializedView"));
         let entered = BTreeSet::from_iter(
@@ -295,7 +305,8 @@ impl<'a> Inflow<'a> {
                 Some(text) => on_table(table, Some(Risk::LostInserts), text),
                 None => on_table(table, None, "reads the messages of the pause afterwards"),
             });
-            // One view, or one shard, can store a block before the paused table refuses it.
+            // Another view or shard can store a batch of messages before the paused table refuses it, and then gets it again with the
+            // retry.
             for reached in self.reached_from(&table.name) {
                 let text = if !self.is(reached, "MergeTree") && self.inlets.views_of(reached) > 1 {
                     "a second view can get messages twice, unless it reads a stored table"
@@ -310,7 +321,8 @@ impl<'a> Inflow<'a> {
         effects
     }
 
-    /// Y-17: a Buffer table flushes outside the workload, so the rows behind it still meet the pause.
+    /// Says what happens to a client whose inserts wait in the workload during the switch. A Buffer table flushes outside the workload,
+    /// so the rows behind it still meet the paused table (Y-17).
     fn of_waiting(&self, writer: &Writer, into: &TableName, slots: u64) -> (Option<Risk>, &'static str) {
         let mut buffers = self.reached_from(into).into_iter().filter(|it| self.is(it, "Buffer"));
         let behind =
@@ -355,7 +367,7 @@ fn on_table(table: &Table, risk: Option<Risk>, text: &str) -> Effect {
     Effect { risk, text, ..Effect::default() }
 }
 
-/// `leaves_time` says that a pause fits between two of the view's refreshes.
+/// Says what the pause of inserts means for a refreshable view. `leaves_time` is true if a pause fits between two of its refreshes.
 pub(crate) fn on_refreshable(view: &TableName, leaves_time: bool) -> Effect {
     let (risk, text) = if leaves_time {
         (None, "the pause begins only if no refresh is running or due")
@@ -372,7 +384,7 @@ pub(crate) fn on_refreshable(view: &TableName, leaves_time: bool) -> Effect {
     }
 }
 
-/// A view of the candidate's name would get every copied row.
+/// Gives an error if a materialized view reads from the new table, because that view would get every copied row.
 pub(crate) fn fires_view(candidate: &TableName, activity: &ActivityAnswer) -> Option<Finding> {
     let mut triggers = activity.members.iter().flat_map(|its| &its.triggers);
     let (_, TableName { database, table }) = triggers.find(|(source, _)| source == candidate)?;

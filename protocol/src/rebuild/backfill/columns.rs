@@ -1,4 +1,4 @@
-//! Y-12: which columns a view reads and fills, and what a backfill cannot reproduce of that.
+//! Finds the columns that a view reads and fills, and the cases in which a backfill would fill them differently (Y-12).
 
 use super::select::Select;
 use crate::rebuild::column::Column;
@@ -10,7 +10,8 @@ use crate::sql::data_type::{Kind, Type};
 use crate::sql::parse::{Token, tokenize};
 use crate::sql::quoting::identifier;
 
-/// The results that are written as `now() AS name`. There are none if the query uses the time for anything else.
+/// Gives the names of the view's result columns that are written as `now() AS name`. Gives none if the query also uses the current time
+/// for anything else.
 pub(super) fn clock_results<'a>(tokens: &[Token], select: &Select<'a>) -> Vec<&'a str> {
     let is_only_the_time = |(alias, expression): &(&&str, &&[Token])| {
         called(expression).is_some_and(is_clock)
@@ -22,7 +23,7 @@ pub(super) fn clock_results<'a>(tokens: &[Token], select: &Select<'a>) -> Vec<&'
     if calls == results.len() { results } else { Vec::new() }
 }
 
-/// The stored columns that get the time of the insert, from one of those results or from a default.
+/// Gives the new table's stored columns that get the time of the insert, from a default or from one of the view's `clock_results`.
 pub(super) fn stamped<'a>(mapping: &'a Mapping, clock_results: &[&str]) -> Vec<&'a Column> {
     let mut columns = mapping.new.stored_columns();
     columns.retain(|column| {
@@ -33,7 +34,7 @@ pub(super) fn stamped<'a>(mapping: &'a Mapping, clock_results: &[&str]) -> Vec<&
     columns
 }
 
-/// The columns that the query names, or all if it reads some without their names.
+/// Gives the source's stored columns that the query names. Gives all of them if it uses `*`, `COLUMNS(…)` or an ALIAS column.
 pub(super) fn inputs(text: &str, source: &Side) -> Vec<Column> {
     let selects_all = |pair: &[Token]| {
         let begins_an_item = matches!(pair[0], Token::Symbol('(' | ',' | '.'))
@@ -75,7 +76,8 @@ pub(super) fn objections(mapping: &Mapping) -> Vec<String> {
     all
 }
 
-/// A Distributed table converts the view's results to its own columns, and fills in its own defaults. A backfill goes past it.
+/// Objects if the view writes through a Distributed table whose column types or defaults differ from the target's. That table converts
+/// the view's rows and fills in its own defaults, which a backfill would bypass.
 pub(super) fn forwarding_objection(mapping: &Mapping, forwarded: &[Column], key: &str) -> Option<String> {
     let differs = |column: &&Column| {
         let is_filled = mapping.inserted(&column.name).is_some();

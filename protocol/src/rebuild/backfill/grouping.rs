@@ -1,5 +1,5 @@
-//! Y-12: a view groups the rows of one insert, and a backfill those of one chunk. Both give the same totals only if the target's
-//! merges, or its readers, can finish what the query's aggregates have begun.
+//! Checks whether a view's GROUP BY gives the same totals in a backfill. The view aggregates each insert separately, and the backfill
+//! much larger batches. The totals agree only if the target's merges, or its readers, can combine the partial results (Y-12).
 
 use super::select::{Select, outside_of_subqueries};
 use crate::rebuild::aggregates::{adds_up, is_aggregate, is_state, named_by, plain};
@@ -11,9 +11,10 @@ use crate::rebuild::side::{Family, Side};
 use crate::sql::parse::{Token, render, split_list};
 use std::collections::BTreeSet;
 
-/// Their results do not depend on the order of the rows, unless they add floats.
+/// The aggregate functions whose results do not depend on the order of the rows, unless they add floats.
 const REPEATABLE: [&str; 6] = ["count", "sum", "min", "max", "uniq", "uniqexact"];
-/// An alias may name itself. A total behind more aliases than this does not count as a sum, so its view needs `OtherBatches`.
+/// Aliases are followed only this deep, because one may refer to itself. An expression behind more aliases does not count as a sum, so
+/// its view needs the risk `OtherBatches`.
 const ALIASES_DEEP: usize = 16;
 const CONVERSIONS: [&str; 6] = ["assumenotnull", "cast", "toint", "touint", "tofloat", "todecimal"];
 
@@ -25,9 +26,9 @@ pub(super) struct Grouping<'a> {
     pub(super) aggregates: &'a BTreeSet<String>,
 }
 
-/// An expression that is one call.
+/// An expression that consists of one function call.
 struct Call<'a> {
-    /// Without neutral combinators.
+    /// The function's name in lower case, without combinators such as `If` and `State`.
     function: String,
     arguments: Vec<&'a [Token]>,
 }
@@ -45,16 +46,17 @@ impl<'a> Grouping<'a> {
         self.select.inner.iter().any(|select| Self { select, ..*self }.groups())
     }
 
-    /// Why the result for a row depends on the other rows of its insert, in more than the last GROUP BY.
+    /// Says why the result for a row depends on the other rows of its insert, in any way other than the outermost GROUP BY.
     pub(super) fn relates_rows(&self) -> Option<&'static str> {
         self.select.relates_rows.or(self.groups_inside().then_some("it groups rows in a subquery"))
     }
 
-    /// `output` is the query's column of the same name, if it has one.
+    /// Says how this column of the target changes if the same rows arrive in other batches. `output` is the query's result column of
+    /// the same name, if it has one.
     pub(super) fn split(&self, table: &Side, column: &Column, output: Option<&Column>) -> Split {
         let merge = table.merge_of(column);
         let Some(output) = output.filter(|it| self.is_aggregated(it)) else {
-            // Merges would add such a value once for each insert.
+            // If a grouping view gives a summed column a value that is no aggregate, merges add that value once for each insert.
             let is_added = merge.is_some_and(|it| is_state(column) || it.starts_with("sum"));
             let has_value = output.is_some() || !["", "0"].contains(&column.default.as_str());
             return if self.groups() && is_added && has_value { Split::Changed } else { Split::Same };
@@ -67,7 +69,7 @@ impl<'a> Grouping<'a> {
         let function = match &call {
             _ if is_state(output) => "state",
             _ if !is_cut && self.is_additive(expression, ALIASES_DEEP) => "sum",
-            // For a block without a matching row, minIf gives 0.
+            // `minIf` gives 0 for a batch without a matching row, so the minimum over all batches can be wrong.
             Some(it)
                 if it.function == "min"
                     && it.arguments.len() > 1
@@ -127,7 +129,7 @@ impl<'a> Grouping<'a> {
         called(tokens).is_some_and(|it| is_aggregate(&it.to_lowercase(), self.aggregates))
     }
 
-    /// Whether its value for two blocks is the sum of its values for each.
+    /// Whether the expression's value for two batches together is the sum of its values for each.
     fn is_additive(&self, tokens: &[Token], depth: usize) -> bool {
         let is_additive = |part: &[Token]| self.is_additive(part, depth);
         if let Some(at) = outer(tokens).find(|at| matches!(tokens[*at], Token::Symbol('+' | '-'))) {
@@ -151,7 +153,8 @@ impl<'a> Grouping<'a> {
         }
     }
 
-    /// With the version `max(x)`, merges keep the row that has the right `max(x)` and `argMax(…, x)`.
+    /// Whether a ReplacingMergeTree keeps the right value of this call. If its version column is `max(x)`, the surviving row has the
+    /// right `max(x)` and `argMax(…, x)`.
     fn follows_version(&self, table: &Side, call: &Call<'_>) -> bool {
         let version = table.version().and_then(|it| Call::of(self.select.aliases.get(bare(it)?.as_str())?));
         version.filter(|it| it.function == "max").is_some_and(|version| match call.function.as_str() {

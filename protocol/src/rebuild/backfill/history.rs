@@ -1,4 +1,4 @@
-//! Y-13: what shows that the target knows more than the sources of its views still do.
+//! Chooses the keys and totals that show whether the old table has data which the views' source tables no longer have (Y-13).
 
 use crate::observation::rebuild::Both;
 use crate::rebuild::aggregates::{adds_up, is_state, named_by, over_rows, plain};
@@ -14,7 +14,7 @@ use crate::rebuild::side::{Expiry, Family};
 use crate::sql::data_type::{Kind, Type};
 use crate::sql::quoting::identifier;
 
-/// In parts per million.
+/// How far two computations of the same total may differ, in parts per million: for Float32, Float64 and estimates such as `uniq`.
 const FLOAT32_ERROR: u32 = 1_000;
 const FLOAT64_ERROR: u32 = 1;
 const ESTIMATE_ERROR: u32 = 20_000;
@@ -32,7 +32,8 @@ impl History {
             let is_version = new.version().and_then(|it| bare(it)).as_ref() == Some(&column.name);
             let function = match splits[..] {
                 _ if splits.contains(&&Split::Changed) || (relates_rows && !new.has_in_keys(column)) => None,
-                // Without this key, the added history can outweigh a loss.
+                // A key column that comes from the clock cannot be compared. Rows are then grouped more coarsely, so added rows can
+                // hide a loss.
                 _ if new.has_in_keys(column) && feeds.iter().any(|it| it.stamped.contains(&column.name)) => {
                     None
                 }
@@ -93,7 +94,8 @@ fn total(mapping: &Mapping, column: &Column, function: &str) -> Option<Total> {
     Some(Total { value, error: errors.iter().find(|(text, _)| has(text)).map_or(0, |(_, error)| *error) })
 }
 
-/// The column over several rows. `function` merges it unless its type names another.
+/// Gives SQL that aggregates the column into a number which more rows do not lower, or `None` if there is no such number. It uses
+/// `function`, unless the column's type names another.
 fn merged(column: &Column, function: &str) -> Option<String> {
     let (name, data_type) = (identifier(&column.name), Type::parse(&column.data_type));
     let function = named_by(column).unwrap_or_else(|| function.to_owned());

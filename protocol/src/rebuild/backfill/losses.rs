@@ -1,16 +1,17 @@
-//! Y-13: the signs that the source of a view has lost rows which the target may have counted.
+//! Looks for signs that a view's source table has lost rows which the view's target may have counted (Y-13).
 //!
-//! The comparison of totals shows such a loss for sums and counts. For other aggregates, these signs are all that is left of it.
+//! For sums and counts, comparing the old table's totals with the new one's shows such a loss. For other aggregates, these signs are
+//! the only evidence.
 
 use crate::observation::parts::Part;
 use crate::observation::rebuild::Table;
 use crate::rebuild::side::Expiry;
 use std::collections::BTreeMap;
 
-/// The comparison itself finds the keys of rows that live for less than this.
+/// A source's TTL is assumed to keep rows for at least this long. The comparison of totals checks rows that expire sooner by itself.
 const SHORTEST_LIFE_SECONDS: u64 = 86_400;
 
-/// What one server still shows of the past of a view, of its source and of the target.
+/// What one server's system tables and Keeper still show of the history of a materialized view, its source table and its target.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Past {
     /// When the view was created or last changed.
@@ -28,9 +29,9 @@ pub struct Past {
 #[derive(Debug, Clone, Default, PartialEq, Eq, serde::Deserialize)]
 pub struct PastMutation {
     pub seconds: u64,
-    /// It is a DELETE, or applies a TTL.
+    /// The mutation is a DELETE, or applies a TTL.
     pub deletes: bool,
-    /// The block numbers that it has used up.
+    /// The block numbers that the mutation has taken. They explain gaps between the block numbers of the parts.
     pub blocks: Vec<u64>,
 }
 
@@ -48,7 +49,8 @@ pub(crate) enum Sign {
 }
 
 impl Past {
-    /// `replicas` has the source on every server of one replica group, as it was after this was read.
+    /// Gives the first sign that the source has lost rows since the view or its target was created. `replicas` has the source table on
+    /// every replica of one shard, and must have been read after `self`.
     pub(crate) fn sign(&self, replicas: &[&Table], expiry: &[Expiry], now_seconds: u64) -> Option<Sign> {
         let since = self.target_seconds.min(self.view_seconds);
         let parts = Vec::from_iter(replicas.iter().flat_map(|it| &it.parts.list));
@@ -62,7 +64,8 @@ impl Past {
         let longest_life = parts.iter().map(|part| part.expires_seconds.saturating_sub(now_seconds)).max();
         let has_outlived_rows =
             now_seconds.saturating_sub(since) > longest_life.unwrap_or(0).max(SHORTEST_LIFE_SECONDS);
-        // No other background merge rewrites a part by itself. If the engine merges rows, an insert can count as the first merge.
+        // Only a TTL merge rewrites a single part on its own. If the engine merges rows, a fresh insert can already have level 1, so
+        // that level does not count.
         let is_plain = replicas.iter().all(|it| it.engine.trim_start_matches("Replicated") == "MergeTree");
         let was_rewritten = recent.any(|part| {
             part.is_merged
@@ -78,7 +81,8 @@ impl Past {
         }
     }
 
-    /// Keeper numbers the blocks of each partition from 0, and keeps its node when the parts are gone.
+    /// Finds a partition of a replicated source that has lost its first block. Keeper numbers the blocks of each partition from 0, and
+    /// keeps the partition's node after the parts are gone.
     fn lost_partition(&self, parts: &[&Part]) -> Option<String> {
         // A target that is younger than its view has taken the place of an earlier table, and may have got its rows.
         let since_zxid = if self.target_seconds <= self.view_seconds { self.target_zxid } else { 0 };
@@ -87,7 +91,8 @@ impl Past {
         lost.map(|(id, _)| id.clone())
     }
 
-    /// A table that is not replicated numbers all its inserts and mutations from 1.
+    /// Whether the source's block numbers have a gap, which shows a removed part. A table that is not replicated numbers all its
+    /// inserts and mutations in one sequence from 1.
     fn has_gap(&self, source: &Table, since: u64) -> bool {
         let earlier = source.parts.list.iter().filter(|part| part.written_seconds < since);
         let mut next = earlier.map(|part| part.max_block + 1).max().unwrap_or(1);
@@ -100,7 +105,7 @@ impl Past {
             }
             next = next.max(last + 1);
         }
-        // A dropped partition leaves empty parts for a while.
+        // The newest blocks can be missing too. That shows while the empty parts of a dropped partition still exist.
         source.parts.ends.values().any(|end| *end > next)
     }
 }
@@ -113,7 +118,7 @@ mod tests {
     const DAY: u64 = 86_400;
     const CREATED: u64 = 1_000 * DAY;
 
-    /// Each part has a partition, its first and last block, and the time when it was written.
+    /// Builds a source table from parts, each given as its partition, its first and last block, and the time when it was written.
     fn source(is_replicated: bool, parts: &[(&str, u64, u64, u64)]) -> Table {
         let mut table = Table { keeper_path: is_replicated.then(|| "/events".into()), ..Table::default() };
         for (partition, min_block, max_block, written_seconds) in parts.iter().copied() {

@@ -1,4 +1,7 @@
-//! Y-12: a backfill copies the rows of the views' sources, each through its view's query.
+//! Checks and plans a backfill, which recomputes the target table of materialized views. It reads the rows of each view's source table,
+//! and passes them through the view's query (Y-12).
+//!
+//! [`Backfill::extend`] is the entry point. It gives each view a copy method of its own, or refuses the view.
 
 mod columns;
 mod grouping;
@@ -38,12 +41,13 @@ use select::Select;
 use source::Reading;
 use std::collections::BTreeSet;
 
-/// The query cache calls them not deterministic, but they read only the row, a setting, or a table's present values.
+/// Functions whose names begin like this are allowed in a view, although ClickHouse's query cache calls them not deterministic. They
+/// read only the row, a setting, or a table's present values.
 const STEADY_FUNCTIONS: [&str; 5] = ["arrayjoin", "dict", "joinget", "timezone", "region"];
 const ALSO_UNGUARDED: &str = "With LostHistory, nothing checks for history that only the target has. List such partitions in spec.backfill.keepPartitions.";
 
 impl Feed {
-    /// Why the backfill fails if one of the guards does, or a narrow sum.
+    /// Gives the error for a total that has overflowed its type, in the view's query or in a summed column of the new table.
     pub(crate) fn overflow(&self) -> Finding {
         let columns =
             BTreeSet::from_iter(self.splits.keys().chain(self.narrow_sums.iter().map(|it| &it.column)));
@@ -76,7 +80,7 @@ pub(crate) fn all_at_once(mut refusals: Vec<Finding>) -> Result<(), Finding> {
     Err(Finding::block(first.code, first.rule, message).remedied(refusals.iter().find_map(|it| it.remedy)))
 }
 
-/// Before any server runs the query.
+/// Refuses a view for what the text of its query shows, such as a table function. Call this before any server runs the query.
 pub(crate) fn check_text(route: &Route, text: &str, target: &TableName) -> Result<(), Finding> {
     let why = query::objection(&tokenize(text).unwrap_or_default(), target);
     why.map_or(Ok(()), |why| Err(refused(&route.view, why)))
@@ -89,11 +93,11 @@ pub(crate) struct View<'a> {
     pub(crate) text: &'a str,
     pub(crate) source: &'a Table,
     pub(crate) structure: &'a Structure,
-    /// The columns of its query's result.
+    /// The columns of the result of the view's query.
     pub(crate) output: Vec<Column>,
-    /// The columns and the sharding of the Distributed table through which it writes.
+    /// The columns and the sharding of the Distributed table through which the view writes, if there is one.
     pub(crate) through: Option<(&'a [Column], Sharding)>,
-    /// As in [`Feed`].
+    /// The time zones of the `rebuildUser` and of the clients that insert into the source.
     pub(crate) zones: BTreeSet<String>,
 }
 
@@ -110,7 +114,8 @@ pub(crate) struct Backfill<'a> {
 }
 
 impl Backfill<'_> {
-    /// `method` copies the target's own rows, which only the kept partitions need. It must not be used if there are refusals.
+    /// Turns `method` into a backfill, with a further method for each view. `method` itself then copies only `keepPartitions` from the
+    /// old table. It must not be used if `self.refusals` has entries afterwards.
     pub(crate) fn extend(&mut self, method: &mut Method, views: &[View<'_>]) {
         let mut methods = Vec::new();
         for (at, view) in views.iter().enumerate() {
@@ -120,7 +125,8 @@ impl Backfill<'_> {
             }
         }
         overflow::limit_sums(&method.mapping.new, &mut methods);
-        // No scan compares the rows of a mirror with those of other views.
+        // A view between two ReplacingMergeTree tables gets no check for rows with equal keys and versions, so a clash with another
+        // view's rows would go unnoticed.
         for (_, feed) in methods.iter().filter(|it| it.mirrors() && views.len() > 1).flat_map(Method::feeds) {
             let why = "another view may give rows with the same key and version, and the order of their inserts is unknown; give it a table of its own";
             self.risks(&feed.view, Risk::Deduplication, why);
@@ -191,7 +197,7 @@ impl Backfill<'_> {
         }
     }
 
-    /// In its mapping, the query's result takes the place of the old table.
+    /// Builds the copy method for one view. In its column mapping, the result of the view's query takes the place of the old table.
     fn method(&mut self, view: &View<'_>, new: &Side, prefix: String) -> Result<Method, Finding> {
         let (name, tokens) = (&view.route.view, tokenize(view.text).unwrap_or_default());
         let source = &Side::of(view.source, view.structure, ErrorCode::TargetInvalid)?;
@@ -279,7 +285,8 @@ impl Backfill<'_> {
 
     fn check_the_split(&mut self, grouping: &Grouping<'_>, mapping: &Mapping, feed: &Feed) {
         let new = &mapping.new;
-        // A larger group has an earlier minimum, and all that it has counted expires with that.
+        // A TTL that reads an aggregate also depends on the batches: a larger batch has an earlier minimum, and all its rows expire
+        // with that.
         let in_ttl = Vec::from_iter(
             new.expiry.iter().map(|it| mapping.on_old(&format!("({}, {})", it.at, it.condition))),
         )
@@ -313,7 +320,8 @@ impl Backfill<'_> {
         let version = new.version().filter(|it| bare(it).is_none_or(|name| !feed.stamped.contains(&name)));
         let is_maximum =
             version.and_then(|it| feed.splits.get(&bare(it)?)) == Some(&Split::Total("max".into()));
-        // The scan reads one shard, and runs the view over all its uncopied rows as one batch.
+        // The check for equal keys and versions reads one shard, and runs the view over all uncopied rows as one batch. So it misses
+        // ties between shards or between batches, and those need an accepted risk.
         if crosses_shards {
             let why = "two shards may send rows with one key and version, and the order of their inserts is unknown; let it write to the local table";
             self.risks(&feed.view, Risk::Deduplication, why);
@@ -336,7 +344,8 @@ impl Backfill<'_> {
     }
 }
 
-/// The functions that must be deterministic. `stamps` says that the query reads the clock only to store the time.
+/// Gives the functions of a view's query, and of the defaults involved, that must be deterministic. `stamps` says that the query reads
+/// the clock only to store the time, which is allowed.
 fn functions(text: &str, stamps: bool, mapping: &Mapping, computed: &[&Column]) -> BTreeSet<String> {
     let mut all = query::functions(text);
     all.retain(|it| !(stamps && is_clock(it)));
@@ -350,7 +359,7 @@ fn functions(text: &str, stamps: bool, mapping: &Mapping, computed: &[&Column]) 
     all
 }
 
-/// The functions of an expression that only a server can call deterministic.
+/// Gives the functions of an expression that a server has to confirm as deterministic.
 pub(crate) fn doubtful_functions(expression: &str) -> BTreeSet<String> {
     query::functions(expression).into_iter().filter(|it| !is_steady(it)).collect()
 }
@@ -376,7 +385,7 @@ fn warnings(view: &View<'_>, reading: &Reading<'_>, feed: &Feed) -> Vec<String> 
     all.into_iter().flatten().collect()
 }
 
-/// Whether a query may read more than its source.
+/// Whether a view's query may read more than its source table, through a JOIN, a subquery or a dictionary.
 fn looks_up(text: &str) -> bool {
     let tokens = tokenize(text).unwrap_or_default();
     let joins = tokens.windows(2).any(|it| it[1].is_word("JOIN") && !it[0].is_word("ARRAY"));

@@ -1,5 +1,6 @@
-//! Y-12: a chunk is a larger batch than an insert, so its totals can exceed a type that has always been wide enough. ClickHouse would
-//! wrap them without an error, so the copy tests each one, and also the sums that merges will make of several chunks.
+//! Guards a backfill against integer overflows. It aggregates larger batches than the original inserts, so a total can exceed a type
+//! that has always been wide enough. ClickHouse would wrap it without an error, so the copy tests each total, and also the sums that
+//! later merges will make (Y-12).
 
 use super::grouping::Grouping;
 use super::select::{Select, has_lambda};
@@ -17,19 +18,20 @@ use crate::sql::quoting::{identifier, literal};
 use crate::types::server_error::OVERFLOW;
 use std::collections::BTreeMap;
 
-/// Each gives the value of one row, however many there are.
+/// The aggregate functions that pick the value of one row, so their results do not grow with the size of a batch.
 const PICKING: [&str; 6] = ["min", "max", "any", "anylast", "argmin", "argmax"];
 
-/// The query, with a guard in each conversion of a total such as `toUInt16(count())`, and with `sum` for `sumWithOverflow`.
+/// Rewrites the view's query so that it cannot overflow silently. Each narrowing conversion of a total, such as `toUInt16(count())`,
+/// gets a check, and `sumWithOverflow` becomes `sum`.
 pub(super) fn guarded_query(text: &str, grouping: &Grouping<'_>) -> String {
     let (tokens, spans): (Vec<_>, Vec<_>) = spanned(text).into_iter().unzip();
-    // Each replaces the text from its start to its end.
+    // Maps the start and the end of a range of the text to its replacement.
     let mut edits = BTreeMap::new();
     let around_argument = |call: usize, first: &[Token], before: &str, after: &str| {
         let (start, end) = (spans[call + 2].start, spans[call + 2 + first.len()].start);
         [((start, start), before.to_owned()), ((end, end), after.to_owned())]
     };
-    // Up to this token, the parameter of a lambda can stand for a total.
+    // Before this token index we are in a lambda whose parameter may be a total, so every conversion there is checked.
     let mut lambda_end = 0;
     for at in 0..tokens.len() {
         if let Some(arguments) =
@@ -55,7 +57,8 @@ pub(super) fn guarded_query(text: &str, grouping: &Grouping<'_>) -> String {
     text
 }
 
-/// A guard for each total that the table stores in another type. [`limit_sums`] has those of the integers that merges add up.
+/// Gives an overflow check for each total that the table stores in another type than the query gives. [`limit_sums`] checks the integer
+/// columns that merges add up.
 pub(super) fn column_guards(mapping: &Mapping, grouping: &Grouping<'_>) -> Vec<String> {
     let of = |Inserted { column, .. }: &Inserted| {
         let output = mapping.old.column(&column.name).filter(|it| !is_state(it))?;
@@ -68,12 +71,13 @@ pub(super) fn column_guards(mapping: &Mapping, grouping: &Grouping<'_>) -> Vec<S
     mapping.inserted.iter().filter_map(of).collect()
 }
 
-/// Gives each view the table's narrow sums, and a guard for each amount that it adds to one of them.
+/// Tells each view which columns the table sums in 32 bits or fewer, and adds an overflow check for each value that the view writes to
+/// one of them.
 pub(super) fn limit_sums(table: &Side, views: &mut [Method]) {
     let (mut types, mut signed_sums) = (BTreeMap::new(), Vec::new());
     for column in table.columns.iter().filter(|it| is_summed_integer(table, it)) {
-        // A negative amount wraps in an unsigned column, and the merge that adds it gives the right sum all the same. Only the
-        // signed type tells it from a large one.
+        // A negative amount wraps in an unsigned column, but merges still give the right sum. If a view may subtract, check against the
+        // signed type, which alone tells such an amount from a large one.
         let mut outputs = views.iter().filter_map(|it| it.mapping.old.column(&column.name));
         let may_subtract = outputs.any(|it| Type::parse(&it.data_type).name.starts_with("Int"));
         let name = Type::parse(&column.data_type).name;
@@ -99,19 +103,21 @@ fn is_summed_integer(table: &Side, column: &Column) -> bool {
 
 /// What replaces a call of `sumWithOverflow`, which keeps the type of its argument.
 struct Widened {
-    /// It adds in 64 bits.
+    /// The name of the replacing function, which adds in 64 bits.
     function: String,
-    /// States would wrap while they merge, so the new function gets the value of each.
+    /// The call merges aggregate states. They would wrap while they merge, so the new function gets each state's finalized value
+    /// instead.
     merges_states: bool,
 }
 
 impl Widened {
-    /// Reads the call with which the tokens begin. One that gives a state must keep its function.
+    /// Gives the replacement, if the tokens begin with a `sumWithOverflow` call. A call that returns a state gets none, because the
+    /// state's type names its function.
     fn of(tokens: &[Token]) -> Option<Self> {
         let (sum, combinators) = called(tokens)?.split_once("WithOverflow")?;
         let (combinators, merges_states) = match combinators.split_once("Merge") {
             None if !gives_a_state(combinators) => (combinators, false),
-            // Before `Merge`, these have only chosen what went into the state.
+            // An `If` or `Array` before `Merge` has only chosen what went into the state, so the replacement drops it.
             Some(("" | "If" | "Array", of_call @ ("" | "If"))) => (of_call, true),
             _ => return None,
         };
@@ -123,7 +129,7 @@ fn gives_a_state(function: &str) -> bool {
     function.replace("SimpleState", "").contains("State")
 }
 
-/// Why the view is refused if it takes the value of a `sumWithOverflow` that cannot be widened.
+/// Says why the view is refused, if it uses the value of a `sumWithOverflow` call that cannot be rewritten to a 64-bit `sum`.
 pub(super) fn objection(tokens: &[Token], select: &Select<'_>) -> Option<String> {
     let wraps = |it: &[Token]| {
         called(it).is_some_and(|name| name.contains("WithOverflow")) && Widened::of(it).is_none()
@@ -151,7 +157,8 @@ fn conversion(tokens: &[Token]) -> Option<(&[Token], &str)> {
     }
 }
 
-/// If the query may pass a total on in a way that no name shows, any value counts as one.
+/// Whether this value can grow with the size of a batch, because it comes from a sum, a count or the like. If the query passes such a
+/// total on in a way that cannot be traced by name, every value counts as one.
 fn can_grow(value: &[Token], grouping: &Grouping<'_>) -> bool {
     let is_total = |tokens: &[Token]| {
         let picks = called(tokens).is_some_and(|it| PICKING.contains(&plain(it).as_str()));
@@ -160,7 +167,8 @@ fn can_grow(value: &[Token], grouping: &Grouping<'_>) -> bool {
     grouping.select.reaches(value, &is_total) || grouping.select.passes_unnamed(&is_total)
 }
 
-/// A condition that fails the query if 64 bits would give another value. There is none for a type without narrow integers.
+/// Gives a SQL condition that throws if the value differs between `data_type` and its 64-bit form. Gives `None` for a type without
+/// integers of 32 bits or fewer.
 fn guard(value: &str, data_type: &str) -> Option<String> {
     let narrow = Type::parse(data_type).text;
     let wide = NARROW_INTEGERS.iter().fold(narrow.clone(), |text, name| text.replace(name, "Int64"));

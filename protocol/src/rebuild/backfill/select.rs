@@ -1,13 +1,14 @@
-//! Y-12: the SELECTs through which the rows of a view's source pass.
+//! Parses a view's query into the nested SELECTs through which the rows of its source table pass (Y-12).
 
 use crate::rebuild::query::{begins_with_table, called, find, inside, is_query, name, outer};
 use crate::sql::parse::{TableName, Token, parenthesised, split_list};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// With these, a chunk would give other rows each time, or only as many as one insert does.
+/// A backfill refuses a view with one of these clauses. They would give other rows on each run, or only as many rows for a large batch
+/// as for one insert.
 const REFUSED_CLAUSES: [&str; 8] =
     ["LIMIT", "OFFSET", "FETCH", "INTERSECT", "EXCEPT", "PASTE", "TOTALS", "SAMPLE"];
-/// With these, what becomes of a row depends on the other rows of its insert.
+/// With one of these clauses, the result for a row depends on the other rows of its insert. Each has the words for the error message.
 const RELATING_CLAUSES: [(&str, &str); 5] = [
     ("HAVING", "it has HAVING"),
     ("QUALIFY", "it has QUALIFY"),
@@ -17,20 +18,20 @@ const RELATING_CLAUSES: [(&str, &str); 5] = [
 ];
 const NOT_FIRST: &str = "it has a SELECT whose first table is not its source; use one view for each source";
 
-/// The subqueries of WITH that read the source.
+/// The subqueries of a WITH clause that read the view's source table, by name.
 type Named<'a> = BTreeMap<&'a str, &'a [Token]>;
 
 #[derive(Debug, Default)]
 pub(super) struct Select<'a> {
-    /// Those of WITH and of SELECT, without named subqueries.
+    /// The expressions in the WITH and SELECT lists, without named subqueries.
     pub(super) expressions: Vec<&'a [Token]>,
     pub(super) aliases: BTreeMap<&'a str, &'a [Token]>,
-    /// The aliases inside its expressions and clauses, and those from the WITH of an outer SELECT.
+    /// The aliases that are defined inside expressions and clauses, and those from the WITH of an outer SELECT.
     other_aliases: BTreeMap<&'a str, &'a [Token]>,
     pub(super) is_distinct: bool,
-    /// What follows its first table.
+    /// The tokens after the first table of FROM: joins, WHERE, GROUP BY and so on.
     pub(super) clauses: &'a [Token],
-    /// If that table is a subquery, this has its SELECT, or each one of its UNION ALL.
+    /// If the first table of FROM is a subquery, this has its SELECT, or each SELECT of its UNION.
     pub(super) inner: Vec<Self>,
     /// Why a row's result depends on the other rows of its insert, apart from GROUP BY and DISTINCT.
     pub(super) relates_rows: Option<&'static str>,
@@ -132,7 +133,7 @@ impl<'a> Select<'a> {
         } else if outer(clauses)
             .any(|at| at > 0 && clauses[at - 1].is_word("ANY") && clauses[at].is_word("INNER"))
         {
-            // That keeps one row of each key from the left table too.
+            // An ANY INNER JOIN also keeps only one row for each key of the left table.
             Some("it has an ANY INNER JOIN")
         } else {
             RELATING_CLAUSES.into_iter().find(|(word, _)| find(clauses, word).is_some()).map(|(_, why)| why)
@@ -150,9 +151,10 @@ impl<'a> Select<'a> {
         self.aliases.get(alias).or(self.other_aliases.get(alias)).copied()
     }
 
-    /// Whether the test holds from some token on, in the expression or in any alias that it uses, also of inner SELECTs.
+    /// Whether `test` matches at any position of the expression, or of an alias that it uses, including the aliases of inner SELECTs.
+    /// `test` gets the tokens from that position on.
     pub(super) fn reaches(&self, tokens: &[Token], test: &dyn Fn(&[Token]) -> bool) -> bool {
-        // An alias may name itself, and then means the source's column.
+        // Follow each alias only once. In `sum(n) AS n` the alias seems to refer to itself, but the inner `n` is the source's column.
         let (mut open, mut followed) = (vec![tokens], BTreeSet::new());
         while let Some(tokens) = open.pop() {
             for rest in outside_of_subqueries(tokens) {
@@ -172,8 +174,8 @@ impl<'a> Select<'a> {
         false
     }
 
-    /// Whether a value can pass from one expression to another without a name that [`Self::reaches`] follows: as the argument of a
-    /// named lambda, or as a column of a subquery that is taken by its position or by a name that the server has made up.
+    /// Whether a value that matches `test` can reach another expression in a way that [`Self::reaches`] cannot follow: as the argument
+    /// of a named lambda, or as a subquery's column that is taken by position or by a name that the server has made up.
     pub(super) fn passes_unnamed(&self, test: &dyn Fn(&[Token]) -> bool) -> bool {
         let calls_a_lambda = |rest: &[Token]| {
             called(rest).and_then(|it| self.aliased(it)).is_some_and(is_lambda)
@@ -191,7 +193,7 @@ impl<'a> Select<'a> {
     }
 }
 
-/// The tokens from each one on, unless that is in a subquery.
+/// Gives the rest of `tokens` from each position on, but skips the positions inside subqueries.
 pub(super) fn outside_of_subqueries(tokens: &[Token]) -> impl Iterator<Item = &[Token]> {
     let all = std::iter::successors(Some(tokens), |rest| {
         let subquery = parenthesised(rest).filter(|it| is_query(it));
@@ -226,7 +228,8 @@ pub(super) fn has_lambda(arguments: &[Token]) -> bool {
     outer(arguments).any(|at| arguments[at..].starts_with(&[Token::Symbol('-'), Token::Symbol('>')]))
 }
 
-/// A name with a dot behind it only qualifies a column.
+/// Whether the tokens read the source table, directly or through a subquery of WITH. A name that is followed by a dot only qualifies a
+/// column, and does not count.
 fn reads_source(tokens: &[Token], source: &TableName, named: &Named<'_>) -> bool {
     let is_dot = |at: usize| tokens.get(at) == Some(&Token::Symbol('.'));
     (0..tokens.len()).filter(|at| *at == 0 || !is_dot(at - 1)).any(|at| {

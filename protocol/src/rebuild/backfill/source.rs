@@ -1,4 +1,5 @@
-//! Y-12: a view has seen the rows as they were inserted, and a backfill sees what the source's merges have left of them.
+//! Checks whether a view gives the same result for merged source rows. The view has seen the rows as they were inserted, but a backfill
+//! sees only what the source table's merges have left of them (Y-12).
 
 use super::grouping::Grouping;
 use super::select::Select;
@@ -13,10 +14,10 @@ use crate::rebuild::side::{Family, Side};
 use crate::sql::parse::{Token, parenthesised, render, split_list, tokenize};
 use crate::sql::quoting::identifier;
 
-/// These give the same result however often they see a value.
+/// The aggregate functions that give the same result however often they see a value.
 const IDEMPOTENT: [&str; 7] = ["min", "max", "any", "uniq", "uniqexact", "uniqcombined", "groupuniq"];
 
-/// One view over a source that merges rows.
+/// A view's parsed query with its source table and its target's columns, to judge what the source's merges mean for a backfill.
 pub(super) struct Reading<'a> {
     pub(super) source: &'a Side,
     pub(super) select: &'a Select<'a>,
@@ -34,7 +35,7 @@ impl Reading<'_> {
         }
     }
 
-    /// Whether the merged rows give the same table as the inserted ones.
+    /// Whether the view gives the same target table for the source's merged rows as it did for the inserted ones.
     pub(super) fn is_exact(&self) -> bool {
         let is_simple = self.select.inner.is_empty()
             && !self.selects_with("APPLY")
@@ -77,7 +78,8 @@ impl Reading<'_> {
         self.reads_only_keys(&[Token::Quoted(column.name.clone())])
     }
 
-    /// Whether the expression reads a value only to combine it as the source's merges do, and never counts rows.
+    /// Whether the expression uses the source's non-key columns only to aggregate them as the source's own merges do, and never counts
+    /// rows.
     fn only_merges(&self, tokens: &[Token]) -> bool {
         let mut merged = 0;
         for at in (0..tokens.len()).filter(|at| self.grouping.is_aggregate(&tokens[*at..])) {
@@ -89,7 +91,7 @@ impl Reading<'_> {
             if column.and_then(|it| self.source.merge_of(it)).as_ref() == Some(&function) {
                 merged += 1;
             } else if self.source.family == Family::Summing || !IDEMPOTENT.contains(&function.as_str()) {
-                // A SummingMergeTree even loses keys, if their sums are all 0.
+                // Not even `min` or `uniq` is safe over a SummingMergeTree, whose merges remove a key if its sums are all 0.
                 return false;
             }
         }
@@ -97,7 +99,8 @@ impl Reading<'_> {
         !reads_all && (0..tokens.len()).filter(|at| self.is_value(&tokens[*at..])).count() == merged
     }
 
-    /// Whether a view without GROUP BY leaves the same merges to the target.
+    /// Whether a view without GROUP BY passes the source's sums and states on unchanged, into columns that the target merges in the
+    /// same way.
     fn passes_sums_on(&self) -> bool {
         let new = &self.mapping.new;
         let is_filled = |column: &Column| self.mapping.inserted(&column.name).is_some();
@@ -112,7 +115,8 @@ impl Reading<'_> {
         new.merges_rows() && new.stored_columns().into_iter().all(fits)
     }
 
-    /// Whether each row becomes one row of a table with the same identity and version.
+    /// Whether each source row becomes one row of a ReplacingMergeTree with the same keys and version, so that both tables replace the
+    /// same rows.
     fn mirrors(&self) -> Option<bool> {
         let (source, new) = (self.source, &self.mapping.new);
         let multiplies = find(self.select.clauses, "JOIN").is_some() || self.selects_with("arrayJoin");
@@ -127,7 +131,8 @@ impl Reading<'_> {
         )
     }
 
-    /// An expression over the target's columns with the source's names, if the view passes those columns on as they are.
+    /// Rewrites an expression over the target's columns with the source's column names. Gives `None` unless the view passes those
+    /// columns on unchanged.
     fn on_source(&self, expression: &str) -> Option<String> {
         let mut tokens = tokenize(expression)?;
         for token in &mut tokens {
@@ -146,7 +151,7 @@ impl Reading<'_> {
         let Some(expression) = self.select.aliases.get(column.name.as_str()) else {
             return self.source.column(&column.name);
         };
-        // Another alias of that name would hide the column.
+        // If the query also defines an alias with the source column's name, the name means that alias and not the column.
         self.bare(expression)
             .filter(|it| it.name == column.name || !self.select.aliases.contains_key(it.name.as_str()))
     }

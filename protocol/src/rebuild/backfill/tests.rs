@@ -1,4 +1,4 @@
-//! The risks that a backfill asks for, by the shape of a view.
+//! Tests which entries of `spec.accept` a backfill needs for each kind of view.
 
 use super::*;
 use Risk::{Deduplication, LostHistory, OtherBatches};

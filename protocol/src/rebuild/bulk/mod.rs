@@ -1,9 +1,11 @@
-//! Y-3: where a merge combines rows, a copied part that merges with a new one has to be deleted from the candidate. That is
-//! possible only while the candidate has not merged it too.
+//! Orders the copy so that little has to be copied twice, for engines that merge rows, such as SummingMergeTree. If a copied part of
+//! the source merges with newly inserted rows, its rows must be deleted from the new table and copied again. That is possible only
+//! while the new table has not merged them with others (Y-3).
 //!
-//! New rows merge with the small parts at the end of their partition, which are its *tail*. So the copy takes the *bulk* first and
-//! the tails last, and the record keeps the way back to the bulk. A candidate does not show which group, view or pass has copied a
-//! row, so linked groups begin their tails together, after the bulk of every source, and go back together.
+//! New rows merge with the small parts at the end of their partition, which are its *tail*. The rest is its *bulk*. So the copy takes
+//! the bulk first and the tails last, and the Keeper record stores where the bulk has ended, so that the tails alone can be undone. The
+//! new table does not show which shard, view or pass has copied a row. So shards that exchange rows (*linked* groups) begin their tails
+//! together, after the bulk of every source, and undo them together.
 
 use super::changes::{Partitions, mixed};
 use super::chunk::{Chunk, Size, border_below, is_border};
@@ -15,23 +17,25 @@ use crate::observation::rebuild::Both;
 use crate::record::rebuild::{Bulk, Group, Rebuild, Tail};
 use crate::types::limits::REBUILD_RECORD_BYTES_MAX;
 
-/// A server merges late rows with parts of up to about this size.
+/// A partition's tail, which is its newest parts and is copied last, has at most this size. A server merges new rows with parts of up
+/// to about this size.
 pub(crate) const TAIL_BYTES_MAX: u64 = 128 << 20;
-/// A partition is at least this many times as large as its tail.
+/// A partition is at least this many times as large as its tail, the newest parts that are copied last.
 const TAILS_PER_PARTITION: u64 = 8;
 
-/// Whether the copy takes the tails last.
+/// Whether the copy leaves the newest parts of each partition (its tail) for last.
 pub(crate) fn has_tails(method: &Method) -> bool {
     method.each_in_use().any(|it| it.unit == Unit::Part)
 }
 
-/// Lowers the goal of each partition that this method copies to the start of its tail.
+/// Lowers each partition's end block in `goal`, so that the copy stops before the newest parts (the tail), which may still merge with
+/// new rows.
 pub(crate) fn without_tails(method: &Method, source: &Parts, goal: &Ends, tail_bytes_max: u64) -> Ends {
     if method.unit != Unit::Part {
         return goal.clone();
     }
     let bytes_of = |id: &String| Size::of(source.of(id).iter()).bytes;
-    // Where a void costs the whole copy, a small partition gets the tail of an average one, which may be all of it.
+    // If any change forces a full copy, size each tail from at least the average partition. A small partition may then be all tail.
     let least_bytes = match method.old_partition {
         Some(_) => 0,
         None => goal.keys().map(bytes_of).sum::<u64>() / goal.len().max(1) as u64,
@@ -44,7 +48,8 @@ pub(crate) fn without_tails(method: &Method, source: &Parts, goal: &Ends, tail_b
     goal.iter().map(lowered).collect()
 }
 
-/// All that is copied from now on can be deleted again. No way leads back into the middle of a part, so slices have to end first.
+/// Records that the older parts (the bulk) are copied, so that whatever is copied from now on can be undone separately. Does nothing
+/// while a large part is half copied, because an undo cannot return to the middle of a part.
 pub(crate) fn begin_tails(groups: &mut [Group]) {
     if groups.iter().all(|it| it.sliced.is_none()) {
         for group in groups.iter_mut().filter(|it| it.bulk.is_none()) {
@@ -53,7 +58,8 @@ pub(crate) fn begin_tails(groups: &mut [Group]) {
     }
 }
 
-/// Whether the tails of linked groups should make way for the bulk of new or voided partitions, because that has more rows.
+/// Whether partitions that are not copied at all have more rows waiting than all copied tails (newest parts) have. The tails should
+/// then be undone, so that those partitions are copied first.
 pub(crate) fn is_outweighed(groups: &[Group], tables: &[Both<&Parts>], bulk_goals: &[Ends]) -> bool {
     let mut waiting_rows = 0;
     for ((group, its), goal) in groups.iter().zip(tables).zip(bulk_goals) {
@@ -64,7 +70,8 @@ pub(crate) fn is_outweighed(groups: &[Group], tables: &[Both<&Parts>], bulk_goal
     waiting_rows > groups.iter().flat_map(|it| it.copied.values()).map(|it| it.tail.rows).sum::<u64>()
 }
 
-/// Has all tails deleted from the candidates, and copied again.
+/// Resets the progress to where the older parts (the bulk) ended. All rows that were copied since are then deleted from the new table,
+/// and copied again.
 pub(crate) fn undo_all_tails(groups: &mut [Group]) {
     for group in groups {
         let Some(Bulk { candidate_ends, ledger }) = group.bulk.take() else { continue };
@@ -81,7 +88,8 @@ pub(crate) fn undo_all_tails(groups: &mut [Group]) {
     }
 }
 
-/// Lets the copied tails count as bulk. If some are being deleted, all go instead, because nothing would tell them apart any more.
+/// Gives up the option to undo the copied tails (newest parts) separately, so they count as bulk from now on. If some tails are already
+/// being deleted, it undoes all of them instead, because nothing would tell them apart any more.
 pub(crate) fn give_up_tails(groups: &mut [Group]) {
     if groups.iter().flat_map(|it| &it.proved).any(|it| !it.void_tails.is_empty()) {
         return undo_all_tails(groups);
@@ -99,8 +107,8 @@ pub(crate) fn give_up_tails(groups: &mut [Group]) {
     }
 }
 
-/// Gives up the tails of linked groups if one has merged with the bulk: in a candidate, or in a source for which the way back
-/// would then void the whole copy.
+/// Calls [`give_up_tails`] if a merge has combined a partition's newest parts (its tail) with older ones, so that they cannot be undone
+/// separately. Such a merge counts in the new table, and in a source if undoing the tail would restart the whole copy.
 pub(crate) fn give_up_merged_tails(groups: &mut [Group], method: &Method, tables: &[Both<&Parts>]) {
     let has_merged = |(group, its): (&Group, &Both<&Parts>)| {
         let would_void_all = |id: &String| {
@@ -115,7 +123,8 @@ pub(crate) fn give_up_merged_tails(groups: &mut [Group], method: &Method, tables
     }
 }
 
-/// Gives up tails while the record is too large for Keeper. Those that are copied afterwards can be deleted again.
+/// Shrinks the record while it is too large for Keeper, by dropping the data that is needed to undo the copied tails (newest parts).
+/// Tails that are copied afterwards can be undone again.
 pub(crate) fn make_room(record: &mut Rebuild) {
     for linked in record.all_linked() {
         let mut watermarks = record.groups[linked.clone()].iter().flat_map(|it| it.copied.values());
@@ -129,8 +138,8 @@ pub(crate) fn make_room(record: &mut Rebuild) {
     }
 }
 
-/// Has the tails that have merged with new rows deleted from the candidates of linked groups, and copied again. It gives the
-/// partitions in which a merge has reached the bulk.
+/// Undoes the copy of each partition's newest parts (its tail) if they have merged with uncopied rows in the source. Returns the
+/// partitions for which that is not enough, because a merge has reached older parts too.
 pub(crate) fn undo_mixed_tails(groups: &mut [Group], method: &Method, tables: &[Both<&Parts>]) -> Partitions {
     let all_mixed = |groups: &[Group]| -> Partitions {
         let keys = groups.iter().zip(tables).flat_map(|(group, its)| mixed(group, method, its.old));
@@ -150,7 +159,7 @@ pub(crate) fn undo_mixed_tails(groups: &mut [Group], method: &Method, tables: &[
         }
         for group in groups.iter_mut() {
             group.sliced.take_if(|it| keys.contains(&it.partition));
-            // The checkpoint counts these tails as copied.
+            // Drop the checkpoint, because it counts the undone parts as copied.
             group.checkpoint = None;
             for key in &keys {
                 group.copied.entry(key.clone()).and_modify(|it| *it = it.without_tail());
@@ -163,7 +172,8 @@ pub(crate) fn undo_mixed_tails(groups: &mut [Group], method: &Method, tables: &[
     all_mixed(groups)
 }
 
-/// Whether the source still has the copied bulk of a partition apart from all later rows.
+/// Whether the source still has a partition's copied older parts (its bulk) separate from all later rows, so that no merge has combined
+/// the two.
 pub(crate) fn is_bulk_apart(group: &Group, method: &Method, source: &Parts, id: &str) -> bool {
     is_border(source, id, group.watermark(id).without_tail().end, method.of_partition(id).unit)
 }

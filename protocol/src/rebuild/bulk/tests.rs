@@ -3,7 +3,7 @@ use crate::observation::parts::PartFacts;
 use crate::rebuild::changes::set_checkpoint;
 use serde_json::json;
 
-/// Each partition has a part between each two of these blocks, with 1,000 rows for each block.
+/// Builds a table in which each partition has one part between each two neighbouring `borders`, with 1,000 rows for each block.
 fn table(ids: &[String], borders: &[u64]) -> Parts {
     let mut table = Parts::default();
     for id in ids {
@@ -23,7 +23,8 @@ fn copy(group: &mut Group, source: &Parts, candidate: &Parts) {
     group.accept_chunk(candidate);
 }
 
-/// The bulk of each partition ends at block 9,000, and its tail at 9,050.
+/// Builds the progress of a copy that has taken blocks up to 9,000 of each partition as its bulk, and then those up to 9,050 as its
+/// tail.
 fn with_tails(ids: &[String]) -> Group {
     let mut group = Group::default();
     copy(&mut group, &table(ids, &[0, 9_000]), &table(ids, &[0, 20]));
@@ -91,7 +92,7 @@ fn linked_groups_and_both_passes_go_back_together() {
         assert!(group.copied.values().all(|it| (it.end, it.blocks, it.rows) == (9_000, 9_000, 9_000_000)));
         assert!(group.checkpoint.is_none() && group.proved.as_ref().unwrap().void_tails.contains("all"));
     }
-    // The DELETE has not run yet, so these rows must not count as bulk.
+    // The tails' rows are still in the new table and wait for their DELETE, so they must stay unverified.
     give_up_tails(&mut groups);
     assert!(groups.iter().all(|it| it.unproved(&new)["all"] == (20..21)));
 }

@@ -1,4 +1,5 @@
-//! Y-16: where a server's error points in the author's own text. Nothing else of its message is kept.
+//! Extracts from a ClickHouse error the place or the name in the author's SQL that has caused it. Nothing else of the server's message
+//! is kept (Y-16).
 
 use super::Redesign;
 use crate::sql::lexer::{has_name, outer_parts};
@@ -37,14 +38,15 @@ impl Clue {
         Some(Self::Unknown(first_word(rest.trim_start_matches(['\'', '`'])).to_owned()))
     }
 
-    /// Names what the server does not know, if that is in this text of the author.
+    /// Gives a message with the name that the server does not know, provided that the author's own `text` contains that name.
     pub(crate) fn unknown_in(&self, text: &str) -> Option<String> {
         let Self::Unknown(name) = self else { return None };
         has_name(text, name)
             .then(|| format!("it does not know {}; correct that name", printable(name, WORD_BYTES_MAX)))
     }
 
-    /// Says what is wrong, in words of the author's text only. `draft` is the statement that the server has parsed.
+    /// Explains the server's error, quoting only words that the author has written. `draft` is the statement that the server has
+    /// parsed.
     pub(crate) fn explain(&self, redesign: &Redesign, draft: &str) -> Option<String> {
         match self {
             Self::Unknown(_) => {
@@ -56,7 +58,7 @@ impl Clue {
                 let Some(word) = outer_parts(rest).into_iter().next().map(|part| &rest[part]) else {
                     return Some("it ends too early".to_owned());
                 };
-                // The draft ends with the author's text.
+                // The parsed statement ends with the author's text, so the unparsed rest also locates the mistake in that text.
                 let before = redesign.sql.as_ref().and_then(|sql| sql.strip_suffix(rest));
                 let line =
                     before.map(|it| format!(" in line {}", it.split('\n').count())).unwrap_or_default();

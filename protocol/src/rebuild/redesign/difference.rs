@@ -1,14 +1,16 @@
-//! Y-16: how two tables differ. Both must exist, because only CREATE gives types, codecs and functions their one spelling.
+//! Lists how two table definitions differ. Both tables must exist, because only a CREATE normalizes the spelling of types, codecs and
+//! functions (Y-16).
 
 use crate::sql::engine::{LOOSE_DIMENSIONS, MERGED_VECTORS};
 use crate::sql::lexer::has_name;
 use crate::sql::quoting::identifier;
 use crate::sql::shape::{CLAUSES, Shape, column_clauses, column_name};
 
-/// A longer advice would be cut in the status.
+/// The suggested ALTER statements are left out if they are longer than this, because the status would cut them off.
 const ADVICE_BYTES_MAX: usize = 1_000;
 
-/// The lines that only the old table has, after `-`, and those that only the new one has, after `+`.
+/// Gives a diff of the two definitions: `-` before each line that only the old table has, and `+` before each that only the new one
+/// has.
 pub fn difference(old: &Shape, new: &Shape) -> Vec<String> {
     let only = |sign: char, this: &Shape, that: &Shape| -> Vec<String> {
         let clauses = changed_clauses(old, new).filter_map(|it| this.line(it));
@@ -28,7 +30,8 @@ pub fn difference(old: &Shape, new: &Shape) -> Vec<String> {
 }
 
 impl Shape {
-    /// Whether the table has one of these columns, or its fields. A rebuild that is to drop it cannot end as unchanged.
+    /// Whether the table still has one of the `dropped` columns, or a Nested field of one. If so, the rebuild has work to do and cannot
+    /// end as `Unchanged`.
     pub fn has_any(&self, dropped: &[String]) -> bool {
         self.columns()
             .any(|(own, _)| dropped.iter().any(|it| own == *it || own.starts_with(&format!("{it}."))))
@@ -40,7 +43,7 @@ pub(crate) fn own_elements<'a>(this: &'a Shape, other: &'a Shape) -> impl Iterat
     this.elements.iter().filter(|it| !other.elements.contains(it))
 }
 
-/// The columns of both tables, in the order of the first.
+/// Gives the columns that both tables have, in the order of the first.
 fn shared_columns(this: &Shape, other: &Shape) -> Vec<String> {
     let others = Vec::from_iter(other.columns().map(|(name, _)| name));
     this.columns().map(|(name, _)| name).filter(|name| others.contains(name)).collect()
@@ -50,13 +53,13 @@ pub(super) fn changed_clauses(old: &Shape, new: &Shape) -> impl Iterator<Item = 
     CLAUSES.into_iter().filter(|clause| meaning(old, clause) != meaning(new, clause))
 }
 
-/// It is the same for the spellings of a clause that a server keeps apart.
+/// Normalizes a clause for comparison, so that spellings which the server prints differently, but which mean the same, are equal.
 fn meaning(shape: &Shape, clause: &str) -> Vec<String> {
     let mut items = shape.key(clause);
     if clause == "PRIMARY KEY" && items == shape.key("ORDER BY") {
         items.clear();
     } else if clause == "PRIMARY KEY" && !shape.get(clause).is_empty() {
-        // An empty primary key is not the same as none.
+        // `PRIMARY KEY tuple()` must differ from no clause at all, which means that the sorting key is the primary key.
         items.push(String::new());
     } else if clause == "SETTINGS" {
         items.retain(|it| !it.starts_with(LOOSE_DIMENSIONS) && !it.starts_with(MERGED_VECTORS));
@@ -65,7 +68,8 @@ fn meaning(shape: &Shape, clause: &str) -> Vec<String> {
     items
 }
 
-/// Names the statements that make the same change without a rebuild. `table` may end with `ON CLUSTER`.
+/// Gives a message with the ALTER statements that make the same change without a rebuild, if there are any. `table` may end with `ON
+/// CLUSTER`.
 pub fn alter_instead(table: &str, old: &Shape, new: &Shape) -> Option<String> {
     if old.is_replicated != new.is_replicated || shared_columns(old, new) != shared_columns(new, old) {
         return None;
@@ -114,7 +118,8 @@ fn column_commands(old: &Shape, new: &Shape) -> Option<Vec<String>> {
     Some(commands)
 }
 
-/// MODIFY COLUMN keeps a clause that it does not name, and refuses most changes of a column that something else reads.
+/// Whether MODIFY COLUMN can turn the declaration `before` into `after`. That statement keeps any clause that it does not name, and
+/// refuses most changes of a column that something else reads.
 fn can_modify(old: &Shape, name: &str, before: &str, after: &str) -> bool {
     let keywords = |it: &str| Vec::from_iter(column_clauses(it)[1..].iter().map(|it| format!("{it:.3}")));
     let others = old.elements.iter().map(String::as_str).filter(|it| *it != before);

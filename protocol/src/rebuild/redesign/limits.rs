@@ -1,5 +1,5 @@
-//! Y-16: what a manifest's definition may have that the target has not. Its author needs no ClickHouse login, and its expressions
-//! later run as the writers, or in merges.
+//! Limits what a table definition in a TableRebuild may add to the existing table. Its author needs no ClickHouse login, but its
+//! expressions later run with the rights of the inserting clients, or in merges (Y-16).
 
 use super::difference::{changed_clauses, own_elements};
 use super::{Field, ONE_CREATE, Redesign, Refusal};
@@ -11,7 +11,7 @@ use crate::sql::lexer::{Token, lex, tokenize};
 use crate::sql::shape::{Shape, column_clauses, column_name};
 use std::collections::BTreeSet;
 
-/// None of these reaches beyond the table, or removes a row.
+/// The table settings that a manifest may change. None of them affects anything outside the table, or removes a row.
 const SETTINGS: [&str; 22] = [
     LOOSE_DIMENSIONS,
     MERGED_VECTORS,
@@ -36,7 +36,7 @@ const SETTINGS: [&str; 22] = [
     "replicated_deduplication_window_seconds",
     "ttl_only_drop_parts",
 ];
-/// A default may call these, although they are not deterministic. They are in lower case.
+/// The functions that a column's default may call although they are not deterministic, in lower case.
 const FOR_DEFAULTS: [&str; 10] = [
     "now",
     "now64",
@@ -53,7 +53,8 @@ const FOR_DEFAULTS: [&str; 10] = [
 const LOOKUPS: [&str; 5] = ["dictGet", "dictHas", "dictIsIn", "joinGet", "hasColumnInTable"];
 pub(crate) const OWN_CANDIDATE: &str = "create the candidate with your own ClickHouse login";
 
-/// Refuses a statement before the CREATE, and a Keeper path that was meant for another table. Neither would be used.
+/// Refuses `definition.sql` if another statement precedes the CREATE, or if its Keeper path was meant for another table. The rebuild
+/// would silently ignore both.
 pub(crate) fn check_origin(redesign: &Redesign, new: &Shape, target: &Table) -> Result<(), Refusal> {
     let tokens = lex(redesign.sql.as_deref().unwrap_or_default());
     let head = tokens.split(|it| *it == Token::Symbol('(')).next().unwrap_or_default();
@@ -66,7 +67,7 @@ pub(crate) fn check_origin(redesign: &Redesign, new: &Shape, target: &Table) -> 
     else {
         return Ok(());
     };
-    // A rebuild has added the UUID to the path with which the table was first created.
+    // Compare the paths without the UUID suffix that an earlier rebuild may have added to the table's original path.
     let first = |path: &str| {
         let path = path.replace("{database}", &target.name.database).replace(&target.uuid, "{uuid}");
         path.trim_end_matches("_{uuid}").trim_end_matches('/').to_owned()
@@ -79,7 +80,7 @@ pub(crate) fn check_origin(redesign: &Redesign, new: &Shape, target: &Table) -> 
     ))
 }
 
-/// The CREATE would fail too, but a status shows only the number of a server's error.
+/// Refuses a key that names an unknown column. The CREATE would fail too, but the status would then show only the server's error code.
 pub(crate) fn check_keys(new: &Shape) -> Result<(), String> {
     let is_unknown = |name: &String| {
         // The name may be that of a field of a Nested column.
@@ -96,7 +97,7 @@ pub(crate) fn check_keys(new: &Shape) -> Result<(), String> {
 }
 
 pub(crate) fn check_settings(old: &Shape, new: &Shape) -> Result<(), String> {
-    // Settings that follow the comment would be those of the statement.
+    // A SETTINGS clause after the COMMENT would apply to the CREATE statement, and not to the table.
     if !matches!(lex(new.get("COMMENT")).as_slice(), [] | [Token::Text(_)]) {
         return Err("nothing may follow the table's COMMENT".to_owned());
     }
@@ -113,7 +114,7 @@ pub(crate) fn check_settings(old: &Shape, new: &Shape) -> Result<(), String> {
         }
     }
     let (old, new) = (old.settings(), new.settings());
-    // Without the target's own storage, the rows would move to the default disk.
+    // The storage settings are compared even if the new definition omits them, because the rows would then move to the default disk.
     let mut names = new.keys().map(String::as_str).chain(["storage_policy", "disk"]);
     match names.find(|name| old.get(*name) != new.get(*name) && !SETTINGS.contains(name)) {
         Some(name) => Err(format!(
@@ -123,7 +124,8 @@ pub(crate) fn check_settings(old: &Shape, new: &Shape) -> Result<(), String> {
     }
 }
 
-/// Refuses a new expression that reads more than its row. Gives the functions that a server must call deterministic.
+/// Refuses a new expression that reads more than its own row. Gives the functions of the new expressions, which a server has to confirm
+/// as deterministic.
 pub(crate) fn new_functions(old: &Shape, new: &Shape) -> Result<BTreeSet<String>, String> {
     let mut called = BTreeSet::new();
     for element in own_elements(new, old) {
@@ -145,7 +147,7 @@ pub(crate) fn new_functions(old: &Shape, new: &Shape) -> Result<BTreeSet<String>
 
 fn functions_over_the_row(text: &str) -> Result<BTreeSet<String>, String> {
     let (mut tokens, called) = (tokenize(text).ok_or(ONE_CREATE)?, functions(text));
-    // A projection's own SELECT can have no FROM.
+    // A projection's own SELECT can have no FROM, so it does not count as reading another table.
     if text.starts_with("PROJECTION ") && tokens.get(3).is_some_and(|it| it.is_word("SELECT")) {
         tokens.remove(3);
     }

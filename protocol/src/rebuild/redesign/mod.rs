@@ -1,7 +1,8 @@
-//! Y-16: the definition of a candidate, for the command and for the operator.
+//! Builds and checks the new table's definition from what the author asks for: a new key, a new engine or a whole CREATE TABLE. Both
+//! the command line and the operator use it (Y-16).
 //!
-//! [`Redesign::draft`] makes one text of the author's SQL. A server parses that and prints it, without running it. [`Redesign::shape`]
-//! splits what it has printed, and the CREATE is put together from those parts.
+//! [`Redesign::draft`] turns the author's SQL into one statement. A server parses and prints that statement without running it.
+//! [`Redesign::shape`] splits the printed text into clauses, and the real CREATE is put together from those.
 
 pub(crate) mod clue;
 pub(crate) mod difference;
@@ -20,7 +21,7 @@ use crate::types::rule::Rule;
 
 const ONE_CREATE: &str = "write one CREATE TABLE with its columns and an engine of the MergeTree family, as SHOW CREATE TABLE prints it, without AS and without a clause that this version does not know";
 
-/// The author's SQL for each change. Without any, the candidate is like the target.
+/// The changes that the author asks for, each as SQL. Without any, the new table has the old table's definition.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Redesign {
@@ -77,7 +78,8 @@ pub(crate) fn on_every_server(table: &Table, cluster: &str) -> String {
     if table.in_replicated_database { name } else { format!("{name} ON CLUSTER {}", identifier(cluster)) }
 }
 
-/// A server's syntax error would not say that the cause is a further statement, such as the Down section of a migration.
+/// Gives what follows the table's name in a CREATE TABLE. It refuses a second statement, such as the Down section of a migration,
+/// because the server's syntax error would not name that cause.
 fn after_the_name(create: &str) -> Result<&str, Refusal> {
     let rest = from_first_bracket(create).ok_or(Field::Sql.refused(ONE_CREATE))?;
     let mut after = outer_parts(rest).into_iter().skip_while(|part| &rest[part.clone()] != ";");
@@ -86,21 +88,22 @@ fn after_the_name(create: &str) -> Result<&str, Refusal> {
     Err(Field::Sql.refused(format!("another statement begins in line {line}; give only one CREATE TABLE")))
 }
 
-/// The command and the operator choose the settings of the CREATE by these answers of the target.
+/// Questions about the old table's definition, whose answers decide the settings with which the new table's CREATE runs.
 impl Shape {
-    /// Whether `Nested` in a new definition stands for an array for each field, as it does by default.
+    /// Whether the new table should be created with `flatten_nested`, which makes an array of each Nested field. That is so unless this
+    /// table has an unflattened Nested column.
     pub fn flattens_nested(&self) -> bool {
         !self.columns().any(|(_, it)| column_clauses(it)[0].contains("` Nested("))
     }
 
-    /// Whether this table has every TTL of the new one. Only then may the CREATE allow a suspicious TTL.
+    /// Whether this table already has every TTL of the new one. Only then may the CREATE run with `allow_suspicious_ttl_expressions`.
     pub fn has_ttls_of(&self, new: &Self) -> bool {
         new.ttls().all(|ttl| self.ttls().any(|own| own == ttl))
     }
 }
 
 impl Redesign {
-    /// Names the fields that are given, for an error that any of them may have caused.
+    /// Lists the fields of the definition that the author has set, for an error that any of them may have caused.
     pub fn fields(&self, name: fn(Field) -> &'static str) -> String {
         let all = [
             (Field::OrderBy, &self.order_by),
@@ -113,10 +116,11 @@ impl Redesign {
         if given.is_empty() { "definition".to_owned() } else { given.join(" or ") }
     }
 
-    /// The text for `formatQuerySingleLine`. It must never be run.
+    /// Builds a CREATE TABLE from the author's SQL, for a server to parse with `formatQuerySingleLine`. It is not checked yet, and must
+    /// never be run.
     ///
     /// # Errors
-    /// A field would reach beyond its own clause.
+    /// A field has more than its own clause, such as an unmatched bracket or a second statement.
     pub fn draft(&self, target: &Shape, dropped: &[String]) -> Result<String, Refusal> {
         let definition = match &self.sql {
             Some(text) => after_the_name(text)?.to_owned(),
@@ -155,17 +159,17 @@ impl Redesign {
         Ok(shape)
     }
 
-    /// The new definition, from the draft as a server has printed it.
+    /// Gives the new table's definition. `printed` is the result of [`Self::draft`] as a server has formatted it.
     ///
     /// # Errors
-    /// It is not one empty MergeTree table, it has no key, or its new key lacks the sampling key.
+    /// The text does not define one empty MergeTree table, it has no sorting key, or the new key lacks the SAMPLE BY expression.
     pub fn shape(&self, printed: &str) -> Result<Shape, Refusal> {
         let mut shape = Shape::parse(printed).ok_or_else(|| match (&self.order_by, &self.partition_by) {
             (Some(_), _) => Field::OrderBy.refused("write only expressions over the columns, without AS"),
             (_, Some(_)) => Field::PartitionBy.refused("write only expressions over the columns, without AS"),
             _ => Field::Sql.refused(ONE_CREATE),
         })?;
-        // From 25.11, the server would create an unsorted table.
+        // From 25.11, the server accepts a CREATE without ORDER BY, and would silently make an unsorted table.
         if self.sql.is_some() && shape.get("ORDER BY").is_empty() && shape.get("PRIMARY KEY").is_empty() {
             return Err(Field::Sql.refused(
                 "it has no ORDER BY; add the sorting key, or ORDER BY tuple() for an unsorted table",
@@ -175,7 +179,7 @@ impl Redesign {
             self.engine.as_ref().is_some_and(|it| Engine::parse(it.trim()).is_replicated());
         if self.order_by.is_some() {
             let order = shape.key("ORDER BY");
-            // Without the clause, the primary key is the sorting key.
+            // Drop a PRIMARY KEY that is no prefix of the new sorting key. The sorting key then serves as the primary key.
             if !order.starts_with(&shape.key("PRIMARY KEY")) {
                 shape.set("PRIMARY KEY", String::new());
             }

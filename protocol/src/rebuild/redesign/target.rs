@@ -1,4 +1,4 @@
-//! Y-16: what the command and the operator tell an author about a target, before they create anything.
+//! Explains to an author why a table cannot be rebuilt as it is, and what to do instead, before anything is created (Y-16).
 
 use super::on_every_server;
 use crate::observation::rebuild::Table;
@@ -9,12 +9,13 @@ use crate::sql::quoting::{identifier, literal};
 use crate::sql::shape::Shape;
 use crate::types::identity::RETIRED_INFIX;
 
-/// With a longer definition, the message would be cut.
+/// A message includes a table's definition only up to this size, because a longer message would be cut off.
 const DEFINITION_BYTES_MAX: usize = 2_200;
 
 impl Table {
-    /// Y-8: objects if this is an old table of the target that has kept its mark. The target has the new definition then, and
-    /// a repeated rebuild would succeed.
+    /// Objects if this is the retired old table of an earlier rebuild whose check after the switch (the audit) has not passed. Such a
+    /// table still has the rebuild's `enable_block_number_column` setting. Without this objection, a repeated rebuild would report
+    /// success although rows may be missing (Y-8).
     pub fn failed_audit(&self, target: &str, cluster: &str) -> Option<String> {
         let is_retired = self.name.table.starts_with(&format!("{target}{RETIRED_INFIX}"));
         (is_retired && self.has(Mark::Numbering)).then(|| {
@@ -27,7 +28,7 @@ impl Table {
         })
     }
 
-    /// Says what to name instead, if this is a materialized view or a Distributed table.
+    /// If this is a materialized view or a Distributed table, tells the author which table to rebuild instead.
     pub fn name_instead(&self, cluster: &str) -> Option<String> {
         let own = &self.name.table;
         if self.engine == "Distributed" {
@@ -42,7 +43,7 @@ impl Table {
         }
         let definition = from_first_bracket(&self.create_query)?;
         let head = lex(self.create_query.strip_suffix(definition)?);
-        // The first six tokens end with the view's own name.
+        // The first six tokens are `CREATE MATERIALIZED VIEW db.name`.
         Some(match head.get(6..)? {
             [first, ..] if first.is_word("REFRESH") => {
                 format!("{own} is a refreshable view; fill it with SYSTEM REFRESH VIEW instead")
@@ -59,7 +60,8 @@ impl Table {
         })
     }
 
-    /// The old view gets every insert until the last step. A status must not show its query, so the server prints that statement.
+    /// Gives the steps that replace a materialized view without TO by one with its own table. The old view gets every insert until the
+    /// last step. A status must not show the view's query, so one step has the server print that statement.
     fn steps_to_a_table(&self, definition: &str, cluster: &str) -> Option<String> {
         let (database, own) = (&self.name.database, &self.name.table);
         let quoted =
@@ -103,7 +105,8 @@ impl Table {
     }
 }
 
-/// Gives the inner table's definition for another table, unless it cannot be run as a message shows it.
+/// Gives the definition of a view's inner table, with a Keeper path that suits another table. Gives `None` if it is too long for a
+/// message, or has a hidden secret.
 fn with_own_path(storage: &str) -> Option<String> {
     let engine =
         outer_parts(storage).into_iter().find_map(|it| storage[it.start..].strip_prefix("ENGINE = "))?;

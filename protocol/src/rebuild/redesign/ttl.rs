@@ -1,4 +1,4 @@
-//! Y-16: whether the candidate's TTL can delete a row that the target would keep.
+//! Checks whether the new table's TTL can delete a row that the old table would keep (Y-16).
 
 use crate::rebuild::column::Column;
 use crate::rebuild::expression::reads;
@@ -18,7 +18,7 @@ const INTERVALS: [(&str, u64, u64); 8] = [
     ("toIntervalYear", 365 * DAY, 366 * DAY),
 ];
 
-/// It is true unless the definitions show the opposite.
+/// Whether a TTL of `new` may delete a row sooner than `old` would. In doubt, the answer is yes.
 pub(crate) fn expires_sooner(old: &Side, new: &Side) -> bool {
     // With another type, time zone or default, the same expression can give an earlier time.
     let is_kept = |column: &Column| old.column(&column.name) == Some(column);
@@ -53,7 +53,7 @@ fn is_no_sooner(old: &str, new: &str) -> bool {
         })
 }
 
-/// A time plus a constant interval, whose length is in seconds.
+/// A TTL expression of the form `start + toIntervalUnit(n)`. `shortest` and `longest` bound the interval's length in seconds.
 struct Deadline {
     start: Vec<Token>,
     unit: &'static str,
