@@ -1,61 +1,23 @@
-//! Y-13: what shows that the target knows more than the sources of its views still do.
+//! Chooses the keys and totals that show whether the old table has data which the views' source tables no longer have (Y-13).
 
-use super::grouping::Split;
 use crate::observation::rebuild::Both;
 use crate::rebuild::aggregates::{adds_up, is_state, named_by, over_rows, plain};
 use crate::rebuild::changes::Partitions;
+use crate::rebuild::column::Column;
 use crate::rebuild::expression::{bare, reads};
+use crate::rebuild::feed::Split;
+use crate::rebuild::history::{History, Total};
 use crate::rebuild::identity::Value;
 use crate::rebuild::mapping::Mapping;
 use crate::rebuild::method::Method;
-use crate::rebuild::side::{Column, Expiry, Family};
+use crate::rebuild::side::{Expiry, Family};
 use crate::sql::data_type::{Kind, Type};
 use crate::sql::quoting::identifier;
 
-/// In parts per million.
+/// How far two computations of the same total may differ, in parts per million: for Float32, Float64 and estimates such as `uniq`.
 const FLOAT32_ERROR: u32 = 1_000;
 const FLOAT64_ERROR: u32 = 1;
 const ESTIMATE_ERROR: u32 = 20_000;
-
-/// Why a key loses history. An answer has its place in `ALL` instead of a hash.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::Display)]
-pub enum Loss {
-    #[strum(serialize = "the source has begun to expire")]
-    Expiring,
-    #[strum(serialize = "keys would vanish")]
-    Missing,
-    #[strum(serialize = "totals would shrink")]
-    Shrunk,
-}
-
-impl Loss {
-    pub const ALL: [Self; 3] = [Self::Expiring, Self::Missing, Self::Shrunk];
-}
-
-/// How the target is compared with the candidate.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct History {
-    /// The target's keys, as far as the candidate keeps them apart and no view aggregates them.
-    pub key: Vec<Value>,
-    pub totals: Vec<Total>,
-    /// A merge removes a row whose sums are all 0.
-    pub drops_zeros: bool,
-    /// The TTLs of both tables, over the target's columns.
-    pub expiry: Vec<Expiry>,
-    pub kept: Partitions,
-    /// The columns for which no total shows a loss.
-    pub(crate) uncompared: Vec<String>,
-    /// One of the totals is a sum or a count, which every lost row lowers.
-    pub(crate) has_sum: bool,
-}
-
-/// A number over the rows of one key that further rows do not lower.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Total {
-    pub value: Value,
-    /// How far two computations over the same rows may differ, in parts per million.
-    pub error: u32,
-}
 
 impl History {
     pub(super) fn of(mapping: &Mapping, views: &[Method], kept: &Partitions) -> Self {
@@ -70,7 +32,8 @@ impl History {
             let is_version = new.version().and_then(|it| bare(it)).as_ref() == Some(&column.name);
             let function = match splits[..] {
                 _ if splits.contains(&&Split::Changed) || (relates_rows && !new.has_in_keys(column)) => None,
-                // Without this key, the added history can outweigh a loss.
+                // A key column that comes from the clock cannot be compared. Rows are then grouped more coarsely, so added rows can
+                // hide a loss.
                 _ if new.has_in_keys(column) && feeds.iter().any(|it| it.stamped.contains(&column.name)) => {
                     None
                 }
@@ -131,7 +94,8 @@ fn total(mapping: &Mapping, column: &Column, function: &str) -> Option<Total> {
     Some(Total { value, error: errors.iter().find(|(text, _)| has(text)).map_or(0, |(_, error)| *error) })
 }
 
-/// The column over several rows. `function` merges it unless its type names another.
+/// Gives SQL that aggregates the column into a number which more rows do not lower, or `None` if there is no such number. It uses
+/// `function`, unless the column's type names another.
 fn merged(column: &Column, function: &str) -> Option<String> {
     let (name, data_type) = (identifier(&column.name), Type::parse(&column.data_type));
     let function = named_by(column).unwrap_or_else(|| function.to_owned());

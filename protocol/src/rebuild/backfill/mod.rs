@@ -1,27 +1,33 @@
-//! Y-12: a backfill copies the rows of the views' sources, each through its view's query.
+//! Checks and plans a backfill, which recomputes the target table of materialized views. It reads the rows of each view's source table,
+//! and passes them through the view's query (Y-12).
+//!
+//! [`Backfill::extend`] is the entry point. It gives each view a copy method of its own, or refuses the view.
 
 mod columns;
 mod grouping;
-pub(crate) mod history;
+mod history;
 pub(crate) mod losses;
 mod overflow;
-pub(crate) mod query;
 mod select;
-pub(crate) mod source;
+mod source;
 #[cfg(test)]
 mod tests;
 
-use super::Risk;
-use super::aggregates::NarrowSum;
 use super::changes::Partitions;
+use super::column::Column;
 use super::criteria::Criteria;
 use super::expression::{bare, is_clock, reads};
+use super::feed::{Feed, Merged, Split};
+use super::history::History;
 use super::identity::{Scan, Value};
 use super::mapping::{Inserted, Mapping, Source};
-use super::method::{Method, Unit, check_engines};
-use super::rebalance::Sharding;
-use super::side::{Column, Expiry, Family, Side, Structure};
+use super::method::{Method, Recomputation, check_engines};
+use super::query::{self, Query};
+use super::risk::Risk;
+use super::sharding::Sharding;
+use super::side::{Family, Side, Structure};
 use super::sources::prefix;
+use super::unit::Unit;
 use crate::observation::rebuild::Table;
 use crate::record::rebuild::{Route, Variant};
 use crate::sql::parse::{TableName, tokenize};
@@ -29,63 +35,19 @@ use crate::sql::quoting::{identifier, literal};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
-use grouping::{Grouping, Split};
-use history::{History, depends_on_the_split};
-use query::Query;
+use grouping::Grouping;
+use history::depends_on_the_split;
 use select::Select;
-use source::{Merged, Reading};
-use std::collections::{BTreeMap, BTreeSet};
+use source::Reading;
+use std::collections::BTreeSet;
 
-/// The query cache calls them not deterministic, but they read only the row, a setting, or a table's present values.
+/// Functions whose names begin like this are allowed in a view, although ClickHouse's query cache calls them not deterministic. They
+/// read only the row, a setting, or a table's present values.
 const STEADY_FUNCTIONS: [&str; 5] = ["arrayjoin", "dict", "joinget", "timezone", "region"];
 const ALSO_UNGUARDED: &str = "With LostHistory, nothing checks for history that only the target has. List such partitions in spec.backfill.keepPartitions.";
 
-/// How a backfill computes the target's rows again.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Recomputation {
-    /// Each of these methods has a feed. One whose view sends rows to other shards is a rebalance of the view's results.
-    pub(crate) views: Vec<Method>,
-    pub history: History,
-}
-
-/// The way of a source's rows into the candidate.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Feed {
-    pub(crate) view: TableName,
-    /// How the ids of its partitions begin.
-    pub prefix: String,
-    pub query: Query,
-    /// These conditions fail the copy if a total of the query does not fit its column.
-    pub guards: Vec<String>,
-    /// After each chunk, these sums of the candidate must still fit their columns.
-    pub narrow_sums: Vec<NarrowSum>,
-    /// The unsigned columns among those from which a view may subtract. Their sums must fit the signed type.
-    signed_sums: Vec<String>,
-    /// The source's columns that the query reads, and `*` leaves out.
-    pub computed: Vec<String>,
-    /// The stored columns of the source on which its result can depend.
-    pub inputs: Vec<Column>,
-    pub expiry: Vec<Expiry>,
-    pub merged: Merged,
-    /// The candidate's columns that get the time of the backfill.
-    pub stamped: Vec<String>,
-    /// The candidate's columns whose values depend on how rows are split into inserts.
-    splits: BTreeMap<String, Split>,
-    groups_rows: bool,
-    /// The result for a row depends on the other rows of its insert, so the view gets whole parts.
-    pub(crate) relates_rows: bool,
-    /// Selects the results that belong to no kept partition.
-    pub is_recomputed: String,
-    /// Of the query, and of the defaults that it leaves to the candidate. Only a server knows whether they are deterministic.
-    pub(crate) functions: BTreeSet<String>,
-    /// The tables that the backfill's views join, unless this view joins none.
-    pub(crate) lookups: Vec<TableName>,
-    /// The time zone of the `rebuildUser` and those of the source's writers.
-    pub(crate) zones: BTreeSet<String>,
-}
-
 impl Feed {
-    /// Why the backfill fails if one of the guards does, or a narrow sum.
+    /// Gives the error for a total that has overflowed its type, in the view's query or in a summed column of the new table.
     pub(crate) fn overflow(&self) -> Finding {
         let columns =
             BTreeSet::from_iter(self.splits.keys().chain(self.narrow_sums.iter().map(|it| &it.column)));
@@ -118,7 +80,7 @@ pub(crate) fn all_at_once(mut refusals: Vec<Finding>) -> Result<(), Finding> {
     Err(Finding::block(first.code, first.rule, message).remedied(refusals.iter().find_map(|it| it.remedy)))
 }
 
-/// Before any server runs the query.
+/// Refuses a view for what the text of its query shows, such as a table function. Call this before any server runs the query.
 pub(crate) fn check_text(route: &Route, text: &str, target: &TableName) -> Result<(), Finding> {
     let why = query::objection(&tokenize(text).unwrap_or_default(), target);
     why.map_or(Ok(()), |why| Err(refused(&route.view, why)))
@@ -131,11 +93,11 @@ pub(crate) struct View<'a> {
     pub(crate) text: &'a str,
     pub(crate) source: &'a Table,
     pub(crate) structure: &'a Structure,
-    /// The columns of its query's result.
+    /// The columns of the result of the view's query.
     pub(crate) output: Vec<Column>,
-    /// The columns and the sharding of the Distributed table through which it writes.
+    /// The columns and the sharding of the Distributed table through which the view writes, if there is one.
     pub(crate) through: Option<(&'a [Column], Sharding)>,
-    /// As in [`Feed`].
+    /// The time zones of the `rebuildUser` and of the clients that insert into the source.
     pub(crate) zones: BTreeSet<String>,
 }
 
@@ -152,7 +114,8 @@ pub(crate) struct Backfill<'a> {
 }
 
 impl Backfill<'_> {
-    /// `method` copies the target's own rows, which only the kept partitions need. It must not be used if there are refusals.
+    /// Turns `method` into a backfill, with a further method for each view. `method` itself then copies only `keepPartitions` from the
+    /// old table. It must not be used if `self.refusals` has entries afterwards.
     pub(crate) fn extend(&mut self, method: &mut Method, views: &[View<'_>]) {
         let mut methods = Vec::new();
         for (at, view) in views.iter().enumerate() {
@@ -162,7 +125,8 @@ impl Backfill<'_> {
             }
         }
         overflow::limit_sums(&method.mapping.new, &mut methods);
-        // No scan compares the rows of a mirror with those of other views.
+        // A view between two ReplacingMergeTree tables gets no check for rows with equal keys and versions, so a clash with another
+        // view's rows would go unnoticed.
         for (_, feed) in methods.iter().filter(|it| it.mirrors() && views.len() > 1).flat_map(Method::feeds) {
             let why = "another view may give rows with the same key and version, and the order of their inserts is unknown; give it a table of its own";
             self.risks(&feed.view, Risk::Deduplication, why);
@@ -233,7 +197,7 @@ impl Backfill<'_> {
         }
     }
 
-    /// In its mapping, the query's result takes the place of the old table.
+    /// Builds the copy method for one view. In its column mapping, the result of the view's query takes the place of the old table.
     fn method(&mut self, view: &View<'_>, new: &Side, prefix: String) -> Result<Method, Finding> {
         let (name, tokens) = (&view.route.view, tokenize(view.text).unwrap_or_default());
         let source = &Side::of(view.source, view.structure, ErrorCode::TargetInvalid)?;
@@ -321,7 +285,8 @@ impl Backfill<'_> {
 
     fn check_the_split(&mut self, grouping: &Grouping<'_>, mapping: &Mapping, feed: &Feed) {
         let new = &mapping.new;
-        // A larger group has an earlier minimum, and all that it has counted expires with that.
+        // A TTL that reads an aggregate also depends on the batches: a larger batch has an earlier minimum, and all its rows expire
+        // with that.
         let in_ttl = Vec::from_iter(
             new.expiry.iter().map(|it| mapping.on_old(&format!("({}, {})", it.at, it.condition))),
         )
@@ -355,7 +320,8 @@ impl Backfill<'_> {
         let version = new.version().filter(|it| bare(it).is_none_or(|name| !feed.stamped.contains(&name)));
         let is_maximum =
             version.and_then(|it| feed.splits.get(&bare(it)?)) == Some(&Split::Total("max".into()));
-        // The scan reads one shard, and runs the view over all its uncopied rows as one batch.
+        // The check for equal keys and versions reads one shard, and runs the view over all uncopied rows as one batch. So it misses
+        // ties between shards or between batches, and those need an accepted risk.
         if crosses_shards {
             let why = "two shards may send rows with one key and version, and the order of their inserts is unknown; let it write to the local table";
             self.risks(&feed.view, Risk::Deduplication, why);
@@ -378,7 +344,8 @@ impl Backfill<'_> {
     }
 }
 
-/// The functions that must be deterministic. `stamps` says that the query reads the clock only to store the time.
+/// Gives the functions of a view's query, and of the defaults involved, that must be deterministic. `stamps` says that the query reads
+/// the clock only to store the time, which is allowed.
 fn functions(text: &str, stamps: bool, mapping: &Mapping, computed: &[&Column]) -> BTreeSet<String> {
     let mut all = query::functions(text);
     all.retain(|it| !(stamps && is_clock(it)));
@@ -392,7 +359,7 @@ fn functions(text: &str, stamps: bool, mapping: &Mapping, computed: &[&Column]) 
     all
 }
 
-/// The functions of an expression that only a server can call deterministic.
+/// Gives the functions of an expression that a server has to confirm as deterministic.
 pub(crate) fn doubtful_functions(expression: &str) -> BTreeSet<String> {
     query::functions(expression).into_iter().filter(|it| !is_steady(it)).collect()
 }
@@ -418,7 +385,7 @@ fn warnings(view: &View<'_>, reading: &Reading<'_>, feed: &Feed) -> Vec<String> 
     all.into_iter().flatten().collect()
 }
 
-/// Whether a query may read more than its source.
+/// Whether a view's query may read more than its source table, through a JOIN, a subquery or a dictionary.
 fn looks_up(text: &str) -> bool {
     let tokens = tokenize(text).unwrap_or_default();
     let joins = tokens.windows(2).any(|it| it[1].is_word("JOIN") && !it[0].is_word("ARRAY"));
