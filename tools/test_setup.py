@@ -150,7 +150,7 @@ class Setup(unittest.TestCase):
         self.assertFalse(self.tools.exists())
 
     def test_a_moved_clone_gets_its_python_packages_again(self):
-        (self.root / "tools/requirements-26.3.txt").write_text("")
+        (self.root / "tools/requirements/26.3.txt").write_text("")
         self.passes("lts")
         (self.root / "moved").mkdir()
         for name in ("Cargo.toml", "tools", ".tools"):

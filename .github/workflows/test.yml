@@ -30,7 +30,7 @@ jobs:
           path: |
             ~/.cache/publication-operator
             ~/.cargo/registry
-          key: test-${{ hashFiles('Cargo.lock', 'tools/setup', 'tools/**/go.sum', 'tools/requirements-*.txt', 'tools/*.sha256') }}
+          key: test-${{ hashFiles('Cargo.lock', 'tools/setup', 'tools/**/go.sum', 'tools/requirements/*.txt', 'tools/*.sha256') }}
           restore-keys: test-
       # tools/setup unpacks promtool from the distribution's packages.
       - run: sudo apt-get update

@@ -19,7 +19,7 @@ const ORDERS: Table =
     Table { columns: "buyer UInt32, seller UInt32", engine: "MergeTree", keys: "ORDER BY tuple()" };
 const READ: &str = "SELECT buyer, seller FROM {table}";
 
-/// Whether one insert of `clients.py` succeeds. `tools/requirements-recipes.txt` pins both libraries.
+/// Whether one insert of `clients.py` succeeds. `tools/requirements/recipes.txt` pins both libraries.
 async fn inserts(trial: &Trial<'_>, way: &str) -> Result<bool> {
     let server = trial.stage.env.cluster.member(0)?;
     let ports = [server.http().port().to_string(), trial.stage.on_first("SELECT tcpPort()").await?];
