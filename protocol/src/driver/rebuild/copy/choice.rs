@@ -1,4 +1,4 @@
-//! Y-2: chooses the next chunk of each group.
+//! Chooses the rows that the next INSERT of each replica group copies, which are called a chunk (Y-2).
 
 use super::pace::Work;
 use super::round::Round;
@@ -10,13 +10,14 @@ use crate::rebuild::Risk;
 use crate::rebuild::chunk::{ByShard, Chunk, Limit};
 use crate::record::rebuild::{Group, Stage};
 
-/// A row that has expired this long ago has done so in every time zone.
+/// If a row's TTL ended this long ago, the row has expired in every time zone.
 const LONG_EXPIRED_SECONDS: u64 = 2 * 86_400;
 
-/// Gives each group's next chunk below its goal, if it has one.
+/// Returns the next chunk of each replica group, or `None` for a group that has copied all blocks below its entry in `goals`.
 pub(super) fn next_chunks(round: &Round<'_, '_, impl RebuildPort>, goals: &[Ends]) -> Vec<Option<Chunk>> {
     let Round { run, method, .. } = round;
-    // In a rebalance the others wait for the last slice, so that a lost one sets back no more than a part in each group.
+    // In a rebalance, all other groups wait while one copies a large part in slices. If that part is merged away, every group has
+    // to go back to before the first slice, and the wait limits that loss to one part each.
     let is_slicing =
         run.record.variant.links_groups() && run.record.groups.iter().any(|it| it.sliced.is_some());
     let drops_expired_rows = method.is_plain() && run.request.accepted.contains(&Risk::LostHistory);
@@ -37,7 +38,8 @@ pub(super) fn next_chunks(round: &Round<'_, '_, impl RebuildPort>, goals: &[Ends
     run.record.groups.iter().enumerate().map(next).collect()
 }
 
-/// Gives those chunks, corrected by what only their rows can show.
+/// Returns the chunks of `next_chunks`, after checking with queries what the list of parts cannot show: whether a large part has
+/// any row that matches the filter, and whether a chunk that skips its sort really has each key only once.
 pub(super) async fn confirmed_chunks(
     round: &mut Round<'_, '_, impl RebuildPort>,
     goals: &[Ends],
@@ -46,7 +48,7 @@ pub(super) async fn confirmed_chunks(
     for (at, chunk) in chunks.iter_mut().enumerate() {
         let (Some(chunk), copier) = (chunk, &round.copiers[at]) else { continue };
         if method.filter.is_some() && chunk.slice.as_ref().is_some_and(|it| it.offsets.start == 0) {
-            // Y-18: a part without a matching row needs no slices.
+            // If no row of this part matches `spec.where`, take the part as one empty chunk instead of in many slices (Y-18).
             let whole = Chunk { slice: None, is_excluded: true, skips_sort: false, ..chunk.clone() };
             if !finds(round, at, &whole, Question::Matching).await? {
                 *chunk = whole;
@@ -86,7 +88,8 @@ fn limit(round: &Round<'_, '_, impl RebuildPort>, is_sorted: bool) -> Limit {
     limit
 }
 
-/// A chunk with one merged part of each partition has each key once, so the order of its rows does not matter.
+/// Returns a chunk that can be inserted without ORDER BY, if one is safe and large enough. It has only one merged part of each
+/// partition, so each key occurs once and the order of the rows does not matter.
 fn without_a_sort(
     round: &Round<'_, '_, impl RebuildPort>,
     at: usize,
@@ -107,14 +110,15 @@ fn without_a_sort(
     });
     let chunk = Chunk::next(group, source, &first_parts.collect(), method.unit, limit(round, false))?;
     let rows = chunk.new_rows(group, source);
-    // With one part for each round, the copy would not keep up with many inserts.
+    // Prefer the sorted chunk if it is much larger: at one part per round, the copy would not keep up with frequent inserts.
     let is_worth_it =
         rows >= round.run.request.threshold(LARGE_ROWS) && 2 * rows > sorted.new_rows(group, source);
     let is_safe = chunk.parts(source).all(|it| it.is_merged && is_merged(&it.partition));
     (is_worth_it && is_safe).then_some(Chunk { skips_sort: true, ..chunk })
 }
 
-/// Y-14: the parts that may reach the candidate before this chunk does, or together with it. A later row wins by itself.
+/// For a rebalance of a ReplacingMergeTree, this returns the blocks of each shard that may reach the candidate before this chunk
+/// or together with it. The chunk must not replace their rows. Later blocks need no care, because the last insert wins (Y-14).
 fn rivals(round: &Round<'_, '_, impl RebuildPort>, goals: &[Ends], chunk: &Chunk) -> ByShard {
     round.by_shard(|at| {
         let group = &round.run.record.groups[at];

@@ -1,4 +1,5 @@
-//! Y-3: before each chunk, the candidate loses every row that is not proved, or that the target no longer has.
+//! Before each INSERT of the copy, this deletes the candidate's rows that are not verified, or that the target no longer
+//! has (Y-3).
 //!
 //! A DELETE counts as done only when a query finds none of its rows, so it does not matter what became of the statement.
 
@@ -24,21 +25,25 @@ use crate::types::rule::Rule;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-/// A DELETE lists the blocks of each partition, and Keeper has to store its text.
+/// One DELETE names at most this many partitions, because it lists the blocks of each, and its text has to fit into Keeper.
 const PARTITIONS_MAX: usize = 1_000;
-/// A server has removed the first outdated parts before a mutation has written this much.
+/// The most disk space that a DELETE is assumed to need. By the time a mutation has written this much, the server has begun to
+/// remove the parts that it replaced.
 const REWRITTEN_BYTES_MAX: u64 = 512 << 30;
 
 #[derive(Debug, Clone, Default)]
 pub(in crate::driver::rebuild) struct Cleaner {
-    /// Each group's source, as it was when the candidate last agreed with it.
+    /// For each replica group, the source's parts at the last time when the candidate had nothing to delete. Later changes are
+    /// judged against them.
     agreed: BTreeMap<usize, Parts>,
     pub(in crate::driver::rebuild) doubts: Doubts,
-    /// Why the candidate has not got a lightweight DELETE as such. It is a warning for the status.
+    /// A warning for the status, which says why lightweight DELETEs on the target are repeated on the candidate as ALTER DELETE.
+    /// `None` while they can be repeated as lightweight ones.
     pub(in crate::driver::rebuild) cannot_mask: Option<String>,
 }
 
-/// Whether each candidate should have exactly the rows below its watermarks, because the next round would have nothing to delete.
+/// Whether the two tables can be compared now: in every replica group, the candidate should have exactly the rows that are
+/// recorded as copied, with nothing left to delete.
 pub(in crate::driver::rebuild) fn is_comparable(
     record: &Rebuild,
     method: &Method,
@@ -60,7 +65,8 @@ fn is_clean(group: &Group, method: &Method, copier: &Copier<'_>) -> bool {
         && !may_miss_expired_rows(group, method, copier.tables.old.parts.last_mutation)
 }
 
-/// Lets the tails that can no longer be taken back count as bulk.
+/// Each partition's newest parts (its tail) are copied last, so that their rows can be deleted again separately. If a merge has
+/// made that impossible, this treats the copied tails like all other copied rows.
 pub(in crate::driver::rebuild) fn give_up_merged_tails(
     record: &mut Rebuild,
     method: &Method,
@@ -73,14 +79,15 @@ pub(in crate::driver::rebuild) fn give_up_merged_tails(
 }
 
 impl Cleaner {
-    /// Deletes the candidate's rows that are not proved, or no longer right. It is true if there were any.
+    /// Deletes the candidate's rows that are not verified, or that have changed in the source since.
+    /// Returns true if there were any.
     pub(super) async fn delete_unproved(
         &mut self,
         round: &mut Round<'_, '_, impl RebuildPort>,
         tails: &mut [Tails],
     ) -> Step<bool> {
         let (method, copiers) = (round.method, round.copiers);
-        // This can lower the proved blocks, so it comes before the check that no part of a candidate spans them.
+        // Do this first: it can change which blocks count as verified, and `is_candidate_intact` below depends on that.
         give_up_merged_tails(&mut round.run.record, method, copiers);
         for (at, copier) in copiers.iter().enumerate() {
             let linked = round.run.record.linked(at);
@@ -126,7 +133,8 @@ impl Cleaner {
             if !masks {
                 deletion.condition.clone_from(&repeated.condition);
             }
-            // A lightweight DELETE is a statement of its own, which follows in the next round.
+            // A lightweight DELETE cannot share a statement with the ALTER DELETE, so if both are needed,
+            // it waits for a later round.
             let change = if let Some(rows) = next_to_delete(round, at, deletion).await? {
                 check_room(round, at, &rows).await?;
                 Some(Change::Delete(rows))
@@ -193,7 +201,8 @@ impl Cleaner {
         }
     }
 
-    /// Takes back the rows that a merge has moved out of a sliced part, or combined with rows that are not copied.
+    /// Marks copied rows to be deleted and copied again after a merge in the source. That is needed if the merge has replaced a
+    /// part that was being copied in slices, or has combined copied rows with uncopied ones.
     fn follow_merges(round: &mut Round<'_, '_, impl RebuildPort>, linked: Range<usize>, tails: &mut [Tails]) {
         let (method, is_paused) = (round.method, round.run.record.stage == Stage::Paused);
         let left_bytes = round.run.request.threshold(tails::BYTES);
@@ -219,8 +228,8 @@ impl Cleaner {
         }
     }
 
-    /// Voids the partitions whose rows have changed in the source since they were copied. If DELETEs explain the change and the
-    /// candidate can repeat them, it gives those instead.
+    /// Finds the partitions whose rows have changed in the source since they were copied, and marks them to be copied again. If
+    /// DELETEs explain a change and can be repeated on the candidate, this returns those DELETEs instead.
     async fn follow_source(
         &mut self,
         round: &mut Round<'_, '_, impl RebuildPort>,
@@ -269,7 +278,9 @@ impl Cleaner {
         };
         let linked = round.run.record.linked(at);
         let criteria = &reader.method.criteria;
-        // If the candidate's own TTL will delete those rows, only a DELETE is worth the copy of their partitions.
+        // The candidate may still have rows that the target's TTL removed before this change, so the change missed them. Copy
+        // their partitions again, unless the candidate's own TTL will remove them too and no unrepeated
+        // DELETE was meant for them.
         if !criteria.target_expiry.is_empty() && (criteria.outlives_target || (has_deleted && is_unrepeated))
         {
             changed.extend(with_expired_rows(round, linked.clone()).await?);
@@ -279,7 +290,8 @@ impl Cleaner {
     }
 }
 
-/// Only the end of a running merge shows whether lost slices can still be deleted. A wrong guess would void the whole copy.
+/// If a source part has vanished while it was copied in slices, this waits for the candidate's running merges. Only their result
+/// shows whether the slices can still be deleted separately, and a wrong guess would restart the whole copy.
 async fn wait_for_merges_of_lost_slices(round: &Round<'_, '_, impl RebuildPort>) -> Step<()> {
     let has_lost = |(group, copier): (&Group, &Copier<'_>)| {
         group.sliced.as_ref().is_some_and(|it| it.part_in(&copier.source).is_none())
@@ -297,14 +309,15 @@ async fn wait_for_merges_of_lost_slices(round: &Round<'_, '_, impl RebuildPort>)
     Ok(())
 }
 
-/// A DELETE may have to read the whole table, and the writers would wait for that in vain.
+/// Whether inserts are paused, and repeating a DELETE on the candidate might take longer than the pause may last. The estimate
+/// assumes that the DELETE reads the whole table.
 fn is_too_large_for_the_pause<P>(round: &Round<'_, '_, P>, copier: &Copier<'_>) -> bool {
     let (request, bytes) = (round.run.request, Size::of(copier.source.list.iter()).bytes);
     round.run.record.stage == Stage::Paused
         && round.pace.estimate_ms(bytes) > request.threshold(request.max_pause_ms)
 }
 
-/// The candidate's rows that are not proved, or were voided.
+/// Selects the candidate's rows to delete: those that are not verified, and those that are marked to be copied again.
 fn uncounted_rows(group: &Group, new: &Parts) -> Deletion {
     let (partitions, tails) =
         group.proved.as_ref().map(|it| (it.void.clone(), it.void_tails.clone())).unwrap_or_default();
@@ -316,7 +329,7 @@ fn uncounted_rows(group: &Group, new: &Parts) -> Deletion {
     Deletion { blocks: group.unproved(new), partitions, tails, tail_blocks, condition: None }
 }
 
-/// As many of these rows as one statement can name. There are none only if the candidate has none of them at all.
+/// Returns as much of `rows` as one DELETE can list. Returns `None` only if queries find none of `rows` in the candidate.
 async fn next_to_delete(
     round: &mut Round<'_, '_, impl RebuildPort>,
     at: usize,
@@ -336,7 +349,8 @@ async fn next_to_delete(
     }
 }
 
-/// Y-19: a DELETE writes the other rows of its parts again. They are counted only if a volume could not take all rows once more.
+/// Checks that the disks have room for an ALTER DELETE, which rewrites the remaining rows of each part that it touches. A query
+/// counts those rows only if a volume has no room for a second copy of all its candidate parts (Y-19).
 async fn check_room(round: &mut Round<'_, '_, impl RebuildPort>, at: usize, rows: &Deletion) -> Step<()> {
     const WHAT: &str = "a DELETE";
     if round.room.check(WHAT, |volume| volume.used.new.min(REWRITTEN_BYTES_MAX)).is_ok() {
@@ -353,7 +367,7 @@ async fn has_rows(round: &mut Round<'_, '_, impl RebuildPort>, at: usize, rows: 
     Ok(*rows != Deletion::default() && !ask(round, at, Question::Undeleted(rows.clone())).await?.is_empty())
 }
 
-/// The partitions in which the candidates of these groups may have rows that the target's TTL has deleted.
+/// Returns the target's partitions for which the candidate may still have rows that the target's TTL has deleted.
 async fn with_expired_rows(
     round: &mut Round<'_, '_, impl RebuildPort>,
     groups: Range<usize>,

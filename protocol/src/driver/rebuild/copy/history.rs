@@ -1,7 +1,8 @@
-//! Y-13: a backfill must not lose what only the target knows.
+//! Checks that a backfill loses no history: data that the target has, but that its views can no longer compute from their
+//! sources (Y-13).
 //!
-//! The target keeps getting rows that the candidate lacks yet. So a key is judged once all its parts are older than the copy, and the
-//! pause reads only the keys of the newest parts.
+//! The target keeps getting rows that the candidate does not have yet. So a key is checked only once all parts that contain it
+//! are older than the copy. While inserts are paused, only the keys of the newest parts are left to check.
 
 use super::pace::{Pace, Work};
 use super::search::{new_keys, rows_max};
@@ -26,28 +27,31 @@ use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Debug, Clone, Default)]
 pub(in crate::driver::rebuild) struct Comparison {
-    /// Those of the record. A correction outdates the rest.
+    /// The value of `record.corrections` when this check began. If that has grown, rows were copied again, and the other fields
+    /// are stale.
     corrections: u64,
-    /// For each group: the target's parts below these blocks are judged.
+    /// For each replica group and partition of the target, the block number below which the parts have been checked.
     judged: Vec<Ends>,
     lost: Partitions,
     causes: BTreeSet<String>,
     reach: Reach,
 }
 
-/// Where the rows of a key are read. Only a query across shards needs the grant REMOTE, so each shard is first judged by itself.
+/// Which shards the check reads to find the rows of a key. It starts with each shard alone, because a query across shards needs
+/// the REMOTE grant.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 enum Reach {
     #[default]
     OwnShard,
-    /// A key may have moved to another shard.
+    /// The check reads all shards, because a key may have moved to another one.
     AllShards,
-    /// It may have, and the `rebuildUser` may not look there.
+    /// A key may have moved to another shard, but the `rebuildUser` is not allowed to query across shards.
     Denied,
 }
 
 impl Comparison {
-    /// False if the bulk has not been compared yet.
+    /// Returns true if the check has found no lost history, and false if it has yet to run on the current copy. Fails if it found
+    /// a loss.
     pub(in crate::driver::rebuild) fn verdict<P>(&self, run: &Run<'_, P>) -> Result<bool, Finding> {
         let is_current = self.corrections == run.record.corrections && !self.judged.is_empty();
         if !is_current || self.lost.is_empty() {
@@ -65,15 +69,16 @@ impl Comparison {
         }))
     }
 
-    /// The user may have corrected the tables.
+    /// Discards a result that found losses, so that the check runs again. The user may have corrected the tables meanwhile.
     pub(super) fn forget_losses(&mut self) {
         if !self.lost.is_empty() {
             *self = Self::default();
         }
     }
 
-    /// Does nothing if the user has accepted the loss. The candidate must have every source row behind the target's parts in this snapshot,
-    /// apart from the tails.
+    /// Compares the target with the candidate, and fails if history would be lost, unless the user has accepted `LostHistory`.
+    /// The caller must first copy every source row from which the target's parts in `copiers` were computed, except the newest
+    /// parts that are left for the pause.
     pub(in crate::driver::rebuild) async fn compare(
         &mut self,
         run: &Run<'_, impl RebuildPort>,
@@ -103,14 +108,15 @@ impl Comparison {
                 self.causes.extend(cause.map(Loss::to_string));
                 self.lost.insert(partition);
             } else {
-                // The missing rows may be in a tail, so the pause judges this partition again.
+                // The missing rows may come from source parts that are not copied yet,
+                // so check this partition again in the pause.
                 self.judged.iter_mut().for_each(|ends| _ = ends.remove(&partition));
             }
         }
         Ok(self.verdict(run).map(drop)?)
     }
 
-    /// Finds the losses among the keys of the parts that are not judged yet.
+    /// Searches the target's parts that are not checked yet for keys whose data the candidate lacks.
     async fn search(
         &mut self,
         run: &Run<'_, impl RebuildPort>,
@@ -126,7 +132,8 @@ impl Comparison {
             let ranges = Ranges::from_iter(old.ends.iter().map(|(id, end)| (id.clone(), start(id)..*end)));
             let new_rows = Size::of(ranges.iter().flat_map(|(id, range)| old.within(id, range))).rows;
             let effort = pace.effort(Work::Scan, run.throttle().filter(|_| judged.is_none()));
-            // The first query also reads this shard's sources, whose results may be on other shards.
+            // Skip a shard without new rows, except in the first check across shards: that also reads this shard's source tables,
+            // whose results may be stored on other shards.
             if new_rows == 0 && (judged.is_some() || all_shards.is_none()) {
                 continue;
             }
@@ -167,14 +174,16 @@ impl Comparison {
     }
 }
 
-/// There are none if a source has a TTL, because each query then reads that source, which no range of the target's key narrows.
+/// Returns the elements of the sorting key by which the check can be split into smaller queries. Empty if a source has a TTL:
+/// each query then reads that whole source, so splitting would only repeat the work.
 fn dividing_elements(method: &Method) -> Vec<String> {
     let backfill = method.variant.backfill().filter(|_| method.feeds().all(|(_, it)| it.expiry.is_empty()));
     let Some(backfill) = backfill else { return Vec::new() };
     common_elements(&method.mapping, &Vec::from_iter(backfill.history.key.iter().map(|it| it.old.clone())))
 }
 
-/// Prepares a query over all shards. There is none unless each shard has its own rows.
+/// Syncs all replicas, and returns what a query across all shards needs. Returns `None` unless each
+/// shard is exactly one replica group.
 async fn across(run: &Run<'_, impl RebuildPort>, copiers: &[Copier<'_>]) -> Step<Option<Across>> {
     let names = &run.record.names;
     let members = members(run.port, names).await?.members;
@@ -185,13 +194,13 @@ async fn across(run: &Run<'_, impl RebuildPort>, copiers: &[Copier<'_>]) -> Step
     {
         return Ok(None);
     }
-    // Such a query may read any replica.
+    // A query across shards may read any replica, so all of them must be up to date.
     sync_all(run.port, &run.record, &Pair::all(names, &run.snapshot().await)?).await?;
     let ends = own.iter().zip(copiers).map(|(shard, it)| (*shard, it.tables.old.parts.ends.clone()));
     Ok(Some(Across { cluster: names.cluster.clone(), ends: ends.collect() }))
 }
 
-/// Whether a source has rows that the copy may have left for the pause.
+/// Whether the source of a view still has uncopied rows that may be waiting for the pause of inserts.
 async fn lacks_tails(run: &Run<'_, impl RebuildPort>, method: &Method) -> Step<bool> {
     if run.record.stage == Stage::Paused {
         return Ok(false);

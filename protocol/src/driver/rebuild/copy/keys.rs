@@ -1,5 +1,5 @@
-//! Y-11: scans the keys of all uncopied rows before any of them is copied. Merges only remove rows, so the copy then finds no
-//! row that the scan has not seen.
+//! Before rows are copied, this scans their keys for rows that the candidate would merge differently than the target does. Merges
+//! only remove rows, so the later copy reads no row that the scan has not seen (Y-11).
 
 use super::pace::Work;
 use super::round::Round;
@@ -23,16 +23,18 @@ use std::sync::atomic::Ordering::Relaxed;
 
 #[derive(Debug, Clone, Default)]
 pub(in crate::driver::rebuild) struct Scanner {
-    /// These groups have scanned the rows that arrived during their copy, each when the record had so many corrections.
+    /// The replica groups that have scanned the rows which were inserted during their first copy. The value is
+    /// `record.corrections` at that time, so an entry stops counting when rows have to be copied again.
     backlogs: BTreeMap<usize, u64>,
-    /// How long the last round has spent on scans that `UncheckedKeys` would skip.
+    /// How long the last round spent on key scans that would be skipped if `spec.accept` had `UncheckedKeys`.
     pub(in crate::driver::rebuild) skippable_ms: u64,
-    /// It stays true if the pass is dropped during such a scan.
+    /// True while a scan runs that `UncheckedKeys` would skip. It stays true if the future is dropped during that scan.
     pub(in crate::driver::rebuild) is_in_skippable_scan: bool,
 }
 
 impl Scanner {
-    /// Gives each group's goal as far as it is scanned. `committed` has the goals with their tails.
+    /// Runs the key scans that are due, and returns `goals` lowered to the blocks that are scanned and so may be copied.
+    /// `committed` is like `goals`, but includes the newest parts, which are left for the pause.
     pub(super) async fn scan(
         &mut self,
         round: &mut Round<'_, '_, impl RebuildPort>,
@@ -49,13 +51,13 @@ impl Scanner {
             };
             goals[at].iter().map(|(id, end)| (id.clone(), below(id, *end))).collect()
         };
-        // A rebalance scans the tails too, so that it does not pause the inserts only to fail.
+        // A rebalance also scans the newest parts now, so that it does not pause the inserts only to find a bad key in them.
         let reach = if method.variant.crosses_shards() { committed } else { goals };
         let mut searches = Vec::new();
         for (at, group) in round.run.record.groups.iter().enumerate() {
             let has_rows =
                 |below: &Ends| Chunk::all(group, below).parts(&copiers[at].source).next().is_some();
-            // A scan compares new rows with the candidate, so it waits until all rows of the last scan are copied.
+            // A scan compares new rows with the candidate, so it must wait until all rows of the previous scan are copied.
             if group.sliced.is_none() && !has_rows(&scanned(at, group)) && has_rows(&reach[at]) {
                 searches.push(Search::new(round, at, reach));
             }
@@ -63,12 +65,14 @@ impl Scanner {
         for search in &mut searches {
             round.run.record.unscanned.is_sampled |= search.sampled_shares.is_some();
             if self.may_skip(round, search) {
-                // This scan reads only the new rows.
+                // Keep the scan for rows that a new `is_deleted` column would hide. It is cheap,
+                // because it reads only the new rows.
                 search.scans.retain(|it| matches!(it, Scan::Hidden { .. }));
                 round.run.record.unscanned.is_accepted = true;
             }
         }
-        // Across shards, shares cover the rows of every group. The first search runs them, so that its failure is seen first.
+        // Across shards, a scan of all keys covers the rows of every group, so one search is enough. Put that search first, so
+        // that its failure is seen before any other group is recorded as scanned.
         let bulk = searches.iter().position(Search::groups_all_keys);
         if let Some(at) = bulk.filter(|_| method.variant.crosses_shards()) {
             searches.swap(0, at);
@@ -96,7 +100,8 @@ impl Scanner {
         Ok(round.run.record.groups.iter().enumerate().map(|(at, group)| scanned(at, group)).collect())
     }
 
-    /// `UncheckedKeys` covers neither the first rows, nor those that arrive during their copy, nor those that a change has voided.
+    /// Whether `UncheckedKeys` in `spec.accept` lets this scan be skipped. It never does for the rows that existed at the start,
+    /// those that were inserted during their copy, or those that have to be copied again after a change.
     fn may_skip<P>(&self, round: &Round<'_, '_, P>, search: &Search<'_>) -> bool {
         let Round { run, method, .. } = round;
         let has_scanned_the_backlog = run.record.stage != Stage::Copying
@@ -120,7 +125,7 @@ impl Scanner {
     }
 }
 
-/// Runs the searches side by side, and shows the progress of long ones.
+/// Runs the key scans of all replica groups concurrently, and reports the progress of long ones.
 async fn run_all<'a>(
     round: &mut Round<'_, '_, impl RebuildPort>,
     searches: &[Search<'a>],
@@ -146,7 +151,8 @@ async fn run_all<'a>(
     results
 }
 
-/// A row may seem uncancelled only because a merge or a DELETE has just taken its partner away. The next round then scans again.
+/// Fails the rebuild because a key scan has found a bad row, with one exception. A collapsing row may look uncancelled only
+/// because a merge or a DELETE removed its counterpart during the scan. If the source has changed, the next round scans again.
 async fn fail_unless_overtaken(
     round: &Round<'_, '_, impl RebuildPort>,
     search: &Search<'_>,
@@ -164,7 +170,7 @@ async fn fail_unless_overtaken(
     Ok(())
 }
 
-/// Voids the copy if `spec.accept` has changed, so that rows need a scan which they were copied without.
+/// Starts the whole copy again if key scans were skipped or sampled, and a changed `spec.accept` no longer allows that.
 pub(in crate::driver::rebuild) fn follow_accepted_risks<P>(
     run: &mut Run<'_, P>,
     method: &Method,

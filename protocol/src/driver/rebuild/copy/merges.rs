@@ -1,5 +1,6 @@
-//! Y-2: the candidate's merges are held, so that a chunk stays in parts of its own. When parts pile up, the copy rests and lets
-//! merges begin. A merge has one thread, so until the copy has caught up it does not wait for their end.
+//! Keeps the candidate from merging, so that the rows of each INSERT stay in their own parts until they are verified. When too
+//! many parts pile up, the copy takes a *rest*: it stops inserting and allows merges. A merge has only one thread and is slow, so
+//! until the copy has caught up, it waits only for merges to start, not to finish (Y-2).
 
 use super::room::Room;
 use crate::authority::local::LocalOutcome;
@@ -20,23 +21,25 @@ use crate::types::server_error::ACCESS_DENIED;
 use futures_util::future::try_join_all;
 use std::collections::BTreeMap;
 
-/// The copy rests when the pile has grown by this much, until half of that is gone.
+/// The copy stops to allow merges when the candidate's part count (see `pile`) has grown by this much,
+/// until half of that is gone.
 const PILE_MAX: usize = 128;
-/// An idle table looks for merges only once a minute.
+/// How long the copy waits for merges to reduce the number of parts. An idle table looks for merges only once a minute.
 const PATIENCE_MS: u64 = 120_000;
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Merges {
-    /// The pile that merges do not reduce.
+    /// The part count that merges have not been able to reduce. Growth is measured from here.
     settled: usize,
     rest: Option<Rest>,
-    /// Y-19: since when the candidate has too many parts for its own limits.
+    /// Since when the candidate has been close to the number of parts at which ClickHouse delays or refuses inserts (Y-19).
     crowded_ms: Option<u64>,
-    /// A round has caught up since the tails were last deleted for a rest.
+    /// Whether the copy has caught up since the rows of the newest source parts were last deleted from
+    /// the candidate to allow merges.
     pub(super) has_all_tails: bool,
-    /// The outcomes of the statements that have started the merges of this rest.
+    /// The outcomes of the OPTIMIZE statements that started the merges for which the copy now waits. `None` until they are sent.
     started: Option<Vec<LocalOutcome>>,
-    /// The last round has counted running merges as done.
+    /// Whether the last round counted the candidate's parts as if its running merges had already finished.
     is_ahead: bool,
     has_caught_up: bool,
 }
@@ -44,12 +47,13 @@ pub(super) struct Merges {
 #[derive(Debug, Clone, Copy)]
 struct Rest {
     pile: usize,
-    /// When the pile last shrank.
+    /// When the number of parts last went down.
     since_ms: u64,
 }
 
 impl Merges {
-    /// It is true if the round needs a new snapshot. It waits while the copy rests.
+    /// Stops or allows the candidate's merges, depending on how many parts it has. Returns true if that changed something, so
+    /// that the round has to read the tables again. While the copy has to wait for merges, this returns an error that says so.
     pub(super) async fn hold(
         &mut self,
         run: &mut Run<'_, impl RebuildPort>,
@@ -69,7 +73,9 @@ impl Merges {
         self.crowded_ms = crowded.as_ref().map(|_| self.crowded_ms.unwrap_or(run.now_ms()));
         let rests = rests || crowded.is_some();
         if rests && run.record.groups.iter().any(|it| it.bulk.is_some()) {
-            // Merged tails could not be deleted any more. Those that pile up before the copy has caught up would do so again.
+            // The rows from the newest source parts must stay deletable, which a merge would end. So delete them now and copy
+            // them again later. But if they piled up before the copy caught up, they would only pile up again,
+            // so then let them merge.
             if std::mem::take(&mut self.has_all_tails) && crowded.is_none() {
                 undo_all_tails(&mut run.record.groups);
                 return Ok(true);
@@ -77,7 +83,8 @@ impl Merges {
             give_up_tails(&mut run.record.groups);
         }
         let candidates = pairs.iter().map(Pair::candidate).collect();
-        // The free space does not include what running merges have reserved.
+        // Running merges have already reserved their room, which the free space excludes. So once merges are allowed,
+        // ask for no more.
         let has_begun = pairs.iter().all(|it| !it.tables.new.has(Mark::Hold));
         let need = |volume: &Volume| if has_begun { volume.unmerged.min(1) } else { volume.unmerged };
         let has_room = if rests { room.check("a merge of the new parts", need) } else { Ok(()) };
@@ -102,7 +109,8 @@ impl Merges {
         Err(waits(Rule::Y2, message).into())
     }
 
-    /// The copy has caught up. It is false if the comparison has to wait for another round, because it needs memory for each part.
+    /// Notes that the copy has caught up. Returns false if the comparison of the tables must wait for another round, because
+    /// merges are still running and the comparison needs memory for each part.
     pub(super) fn catch_up(&mut self) -> bool {
         self.has_caught_up = true;
         !self.is_ahead
@@ -140,7 +148,8 @@ impl Merges {
     }
 }
 
-/// A table that is not replicated looks for merges after each ALTER. If a statement fails, the merges only begin later.
+/// Sends OPTIMIZE to each replicated candidate, so that its merges start at once. Other tables look for merges after each ALTER
+/// anyway. A failure is harmless, because the merges then only start later.
 async fn start_merges(run: &mut Run<'_, impl RebuildPort>, pairs: &[Pair<'_>]) -> Step<Vec<LocalOutcome>> {
     let mut orders = Vec::new();
     for Pair { server, tables } in Pair::first_of_groups(pairs) {
@@ -152,8 +161,9 @@ async fn start_merges(run: &mut Run<'_, impl RebuildPort>, pairs: &[Pair<'_>]) -
     run.journal.send(orders).await
 }
 
-/// The parts of the fullest partition, or a sixteenth of those that all partitions have beyond their first 8. The parts that are
-/// `merging` into others do not count.
+/// Measures how much a table needs merges. The result is the part count of its fullest partition or, if that is more, a sixteenth
+/// of all parts beyond the first 8 of each partition. `merging` has the parts that running merges will remove,
+/// which do not count.
 fn pile(table: &Parts, merging: &BTreeMap<String, usize>) -> usize {
     let partitions = table.list.chunk_by(|one, next| one.partition == next.partition);
     let counts =

@@ -1,4 +1,5 @@
-//! Y-2, Y-3, Y-5, Y-11: copies the rows in rounds, on all replica groups at once. [`CopyState::round`] lists its steps.
+//! Copies the rows into the candidate (the new table) in rounds, with one INSERT for each shard at a time. Start reading at
+//! [`CopyState::round`], which lists the steps of a round. Rules Y-2, Y-3, Y-5 and Y-11.
 
 mod choice;
 mod cleanup;
@@ -50,11 +51,13 @@ pub(super) use setback::correct;
 pub(super) use shortcuts::ReadRows;
 use shortcuts::Shortcuts;
 
-/// In the time in which a row is copied, the comparison adds up about so many, or merges so many.
+/// These ratios estimate how long the final comparison of the two tables takes. In the time that it takes to copy one row, the
+/// comparison reads about this many rows, depending on whether it only sums them or has to merge them.
 const SUMMED_PER_COPIED: u64 = 4;
 const MERGED_PER_COPIED: u64 = 1;
 
-/// What the copy keeps between rounds. None of it is needed to trust a row.
+/// What the copy keeps in memory between rounds. A restart may lose it, because the record in Keeper
+/// says which rows are verified.
 #[derive(Debug, Clone, Default)]
 pub(super) struct CopyState {
     pub(super) cleaner: Cleaner,
@@ -67,25 +70,27 @@ pub(super) struct CopyState {
     mover: Mover,
     merges: Merges,
     numbering: Numbering,
-    /// Each group of the record has its own.
+    /// For each replica group, this tracks which partitions get inserts, so that their newest parts can be copied last.
     tails: Vec<Tails>,
-    /// The bytes that only the pause can copy, in the group that has the most of them.
+    /// How many bytes are left to copy while inserts are paused, in the replica group that has the most.
     pub(super) tail_bytes: u64,
-    /// The copiers have all that happened before this time of the monotonic clock, because the last round has synced them.
+    /// When the last round began to sync the replicas that copy, by the monotonic clock. They have every change from before then.
     pub(super) synced_ms: u64,
 }
 
 /// How a round has ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum RoundEnd {
-    /// There is more to do at once.
+    /// There is more to do, so the next round should start at once.
     Behind,
-    /// All that the round saw at its start is copied and proved, apart from the tails.
+    /// All rows that existed at the start of the round are copied and verified,
+    /// except the newest parts that are left for the pause.
     CaughtUp,
 }
 
 impl CopyState {
-    /// Copies and proves one chunk in each group, for each view of a backfill or each pass of a rebalance.
+    /// Runs one round, which copies and verifies one chunk of rows in each replica group. A backfill does so for each of its
+    /// views, and a rebalance for each of its passes.
     pub(super) async fn round(
         &mut self,
         run: &mut Run<'_, impl RebuildPort>,
@@ -124,7 +129,8 @@ impl CopyState {
         Ok(if is_behind { RoundEnd::Behind } else { RoundEnd::CaughtUp })
     }
 
-    /// Deletes what is not proved, or else copies the next chunks below these goals.
+    /// Deletes the candidate's unverified rows if it has any, and otherwise copies the next chunks. `goals` has, for each replica
+    /// group and partition, the block number at which to stop.
     async fn copy(
         &mut self,
         run: &mut Run<'_, impl RebuildPort>,
@@ -137,7 +143,8 @@ impl CopyState {
         let begun = begun_groups(&round.run.record.groups);
         let has_deleted = self.cleaner.delete_unproved(round, &mut self.tails).await;
         if begun_groups(&round.run.record.groups) < begun {
-            // Y-13: without watermarks, nothing shows that a source loses rows before they are copied again.
+            // A group starts its copy again, and has no record now by which to notice that a source loses rows. So the check that
+            // a backfill loses no history has to start again too (Y-13).
             self.history = Comparison::default();
         }
         if has_deleted? || self.merges.is_rest_due() {
@@ -192,7 +199,8 @@ impl CopyState {
         Ok(end)
     }
 
-    /// Y-19: moves the cold rows that are still hot when the copy has caught up. It is true if there were any.
+    /// Once the copy has caught up, this moves the cold partitions that are still on the first volume to their later volume.
+    /// Returns true if it moved any (Y-19).
     async fn move_the_rest(
         &mut self,
         run: &mut Run<'_, impl RebuildPort>,
@@ -210,7 +218,7 @@ impl CopyState {
         Ok(has_moved)
     }
 
-    /// Y-1: voids the copy if a dictionary has other contents than those that the rows were copied with. It is true if so.
+    /// Starts the whole copy again if a dictionary has changed since rows were copied with it. Returns true in that case (Y-1).
     async fn follow_dictionaries(
         &mut self,
         run: &mut Run<'_, impl RebuildPort>,
@@ -231,7 +239,7 @@ impl CopyState {
         Ok(true)
     }
 
-    /// The spec has changed, so what was learned under the old one may not hold.
+    /// Forgets earlier failures and findings after the user has changed the spec, because they may not apply any more.
     pub(super) fn start_afresh(&mut self) {
         self.pace.forget_failures();
         self.history.forget_losses();
@@ -272,7 +280,8 @@ fn show_progress(run: &mut Run<'_, impl RebuildPort>, method: &Method, copiers: 
     run.announce();
 }
 
-/// Lowers each goal to a block at which a chunk can end, before the partition's tail. It gives the bytes of the largest group's tails.
+/// Lowers the block at which each partition's copy stops, so that a busy partition's newest parts are left until inserts are
+/// paused. Returns the bytes that this leaves, in the replica group that has the most.
 fn leave_the_tails(round: &Round<'_, '_, impl RebuildPort>, tails: &[Tails], goals: &mut [Ends]) -> u64 {
     let record = &round.run.record;
     let mut bytes = vec![0; goals.len()];
@@ -292,15 +301,17 @@ fn leave_the_tails(round: &Round<'_, '_, impl RebuildPort>, tails: &[Tails], goa
     bytes.into_iter().max().unwrap_or(0)
 }
 
-/// Y-3: lowers both goals of the groups that have not begun their tails to the scanned bulk, because the next scan waits for the
-/// tails. It is false if tails have to be deleted first.
+/// Makes the copy take the older parts of all partitions (the bulk) before their newest parts (the tails). While a replica group
+/// is still on its bulk, this lowers `scanned` and `goals` to the end of the scanned bulk, because no further scan runs until the
+/// tails are copied. Returns false if copied tails must first be deleted to let more bulk go before them (Y-3).
 fn put_the_bulk_first(
     round: &mut Round<'_, '_, impl RebuildPort>,
     scanned: &mut [Ends],
     goals: &mut [Ends],
 ) -> bool {
     let (method, tail_bytes) = (round.method, round.run.request.threshold(bulk::TAIL_BYTES_MAX));
-    // The bulk of a second pass may have to wait for the tails of the first, so those never make way for it.
+    // In a rebalance with two passes, the second may have to wait for the newest parts of the first. So it never has those
+    // deleted in order to copy its own older parts first.
     let may_outweigh = method.pass.earlier().is_none();
     let mut is_ready = true;
     for linked in round.run.record.all_linked() {

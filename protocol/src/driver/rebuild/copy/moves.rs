@@ -1,5 +1,6 @@
-//! Y-19: an INSERT writes to the first volume, so the partitions whose rows were on a later one are moved there. A move keeps the
-//! names and checksums of the parts, and needs no record, because it does no harm at any time.
+//! Keeps cold data cold. An INSERT writes to the first volume, so this moves a partition of the candidate to the later volume on
+//! which the target has its rows. A move keeps the names and checksums of the parts, and is harmless at any time, so it is not
+//! recorded in Keeper (Y-19).
 
 use super::room::Room;
 use crate::authority::local::LocalOutcome;
@@ -19,21 +20,24 @@ use crate::types::rule::Rule;
 use crate::types::server_error::{PART_IS_TEMPORARILY_LOCKED, UNKNOWN_DISK};
 use std::collections::BTreeMap;
 
-/// The server gives this error if it has moved the parts by itself meanwhile.
+/// MOVE PARTITION fails with this error if the server has already moved the parts by itself.
 const MOVED_ALREADY: LocalOutcome = LocalOutcome::Failed(UNKNOWN_DISK);
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Mover {
-    /// What the last moves have left on the first volume of each server.
+    /// How many bytes of the candidate were left on the first volume of each server after the last moves.
     hot_bytes: BTreeMap<ServerUuid, u64>,
-    /// The copy has caught up, and has begun no partition since the moves that followed.
+    /// True once the final moves after the copy has caught up are done. It becomes false again when the
+    /// copy starts a new partition.
     pub(super) has_moved_all: bool,
-    /// For each server and volume, it has the target's partitions there, and those that the candidate has for them.
+    /// A cache for each server and volume: the target's partitions on that volume,
+    /// and the candidate's partitions that get their rows.
     known: BTreeMap<(ServerUuid, String), (Partitions, Successors)>,
 }
 
 impl Mover {
-    /// Whether new parts have taken a quarter of the room.
+    /// Whether it is time to move cold partitions: on some server, the parts copied since the last moves have taken a quarter of
+    /// the room.
     pub(super) fn is_due(&mut self, room: &Room) -> bool {
         let mut is_due = false;
         for (server, storage) in &room.servers {
@@ -44,7 +48,8 @@ impl Mover {
         is_due
     }
 
-    /// Moves one partition at a time on each replica. It is true if there was any.
+    /// Moves the candidate's cold partitions to their volumes, one at a time on each replica.
+    /// Returns true if there were any to move.
     pub(super) async fn move_cold_rows(
         &mut self,
         run: &mut Run<'_, impl RebuildPort>,
@@ -87,7 +92,7 @@ impl Mover {
         Ok(has_moves)
     }
 
-    /// Gives the moves of one server. It fails if a volume has no room for them.
+    /// Returns the MOVE PARTITION statements for one server. Fails if a volume has no room for those partitions.
     async fn plan(
         &mut self,
         run: &Run<'_, impl RebuildPort>,

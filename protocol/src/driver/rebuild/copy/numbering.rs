@@ -1,4 +1,5 @@
-//! Y-2: the copy tells the rows of a merged part apart by their block numbers, which only a merge that began under the mark keeps.
+//! Turns on `enable_block_number_column`. The copy needs `_block_number` to tell copied from uncopied rows in a merged part, and
+//! only a merge that began with this setting on keeps those numbers (Y-2).
 
 use super::setback::correct;
 use crate::driver::rebuild::pair::{Pair, sync};
@@ -15,12 +16,13 @@ use crate::types::rule::Rule;
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Numbering {
-    /// The merges that may have begun before the mark. None until they are read.
+    /// The running merges that may have begun before `enable_block_number_column` was set. `None` until they have been read.
     early_merges: Option<Writes>,
 }
 
 impl Numbering {
-    /// True if the copy needs a new snapshot before it can rely on block numbers.
+    /// Sets `enable_block_number_column`, and waits for merges that began without it. Returns true if the caller has to read the
+    /// tables again before it can rely on block numbers.
     pub(super) async fn prepare(
         &mut self,
         run: &mut Run<'_, impl RebuildPort>,
@@ -29,10 +31,11 @@ impl Numbering {
     ) -> Step<bool> {
         let pairs = Pair::all(&run.record.names, snapshot)?;
         let sources = Vec::from_iter(pairs.iter().flat_map(|pair| pair.sources(&run.record)));
-        // The comparison would find the effect of wrong numbers, but for these tables a second copy costs the most.
+        // The final comparison would catch rows with wrong block numbers, but only after the copy. Copying again costs the most
+        // where rows merge or pass through views, so for those tables the numbers must be right from the start.
         let is_trusted =
             !method.is_plain() && !method.only_compares && method.each().any(|it| it.unit == Unit::Block);
-        // A target that was created again under its old UUID has lost the mark on every replica.
+        // If the target was dropped and created again with its old UUID, every replica has lost the setting.
         let is_unmarked = |pair: &Pair<'_>| {
             pairs.iter().all(|it| it.group() != pair.group() || !it.tables.old.has(Mark::Numbering))
         };
@@ -42,7 +45,8 @@ impl Numbering {
             let all = 0..run.record.groups.len();
             correct(run, all, "a reset of enable_block_number_column", void_all)?;
         }
-        // The target always gets the mark, which later keeps it from expiring before its audit.
+        // The target gets our setting even if it has block numbers already. After the swap, that marks the old table as not yet
+        // audited, so that it is not dropped as expired.
         let is_due = |table: &Table| table.name == method.mapping.old.name || !is_numbered(table);
         let tables = sources.iter().copied().chain(pairs.iter().map(Pair::candidate));
         let tables = Vec::from_iter(tables.filter(|(_, table)| is_due(table)));
@@ -60,7 +64,7 @@ impl Numbering {
         if !is_trusted || self.early_merges.as_ref().is_some_and(Writes::is_empty) {
             return Ok(false);
         }
-        // A replica may fetch the result of a merge that is not in its queue yet.
+        // Sync first: a replica may later fetch the result of an early merge that is not in its replication queue yet.
         let merging = pairs[0].sources(&run.record).iter().map(|(_, table)| table.name.clone()).collect();
         sync(run.port, sources).await?;
         let running = run.port.background_writes(&Background { merging, ..Background::default() }).await?;

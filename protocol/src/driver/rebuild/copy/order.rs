@@ -1,5 +1,6 @@
-//! Y-14: a cancelling row must reach the candidate after its state, which may be on another shard. So the rows of a key that have
-//! to move are copied before those that stay.
+//! Orders the copy in a rebalance of a CollapsingMergeTree. A cancelling row must reach the candidate after the state row that it
+//! cancels, which may be on another shard. So a first pass copies the rows that change shards, and a second those that
+//! stay (Y-14).
 
 use super::pace::Work;
 use super::round::Round;
@@ -13,12 +14,14 @@ use crate::rebuild::method::Pass;
 use crate::rebuild::sources::{MOVING, moving};
 use futures_util::future::join_all;
 
-/// For each group and partition, the first block with a row that has to wait for an uncopied row of another shard.
+/// For each replica group and partition, the first block that cannot be copied yet, because one of its keys still has uncopied
+/// rows on another shard.
 pub(super) struct Waiting(Vec<Ends>);
 
 impl Waiting {
-    /// Reads the busy partitions and those of the next chunks, and holds the goals back. Any other partition may have an uncopied
-    /// tail too, but to read them all in each round would cost the whole table for each chunk.
+    /// Finds the rows that must wait for rows on another shard, and lowers `goals` to stop before them. It queries only the
+    /// `busy` partitions and those of the next chunks. Others may have such rows too, but checking all would read the whole table
+    /// for each chunk.
     pub(super) async fn read<'a, 'r, P: RebuildPort>(
         round: &mut Round<'a, 'r, P>,
         busy: &Partitions,
@@ -65,7 +68,8 @@ impl Waiting {
         Ok(())
     }
 
-    /// Voids the partitions in which such a row is copied already. It is true if there were any.
+    /// Marks a partition to be copied again if a row that should have waited for another shard is copied already. Returns true if
+    /// there was any such partition.
     pub(super) fn void_overtaken(&self, round: &mut Round<'_, '_, impl RebuildPort>) -> Step<bool> {
         let mut overtaken = Partitions::new();
         for (group, blocks) in round.run.record.groups.iter().zip(&self.0) {
@@ -79,7 +83,8 @@ impl Waiting {
         Ok(true)
     }
 
-    /// Lowers the goals of the second pass to the waiting rows. It gives the most bytes that this leaves for the pause in any group.
+    /// Lowers `goals` so that the second pass of a rebalance stops before the rows that must wait for another shard. Returns the
+    /// bytes that this leaves to copy while inserts are paused, in the replica group that has the most.
     pub(super) fn hold_back(&self, round: &Round<'_, '_, impl RebuildPort>, goals: &mut [Ends]) -> u64 {
         if round.method.pass.earlier().is_none() {
             return 0;
@@ -87,7 +92,8 @@ impl Waiting {
         let mut bytes = vec![0; goals.len()];
         for (at, goal) in goals.iter_mut().enumerate() {
             for (id, end) in goal {
-                // Only the first pass scans the keys, so the second one never gets ahead of it.
+                // Only the first pass (the rows that change shards) scans the keys,
+                // so the second pass must never get ahead of it.
                 let moved = round.run.record.groups[at].watermark(&moving(id)).end;
                 let limit = self.0[at].get(id).map_or(moved, |block| moved.min(*block));
                 bytes[at] += Size::of(round.copiers[at].source.within(id, &(limit..*end)).iter()).bytes;
@@ -98,7 +104,8 @@ impl Waiting {
     }
 }
 
-/// The partitions in which the first pass has rows beyond its goals. A void that only the pause finds would end that pause.
+/// Returns the partitions in which the first pass of a rebalance leaves rows beyond `goals` for later. Each round checks them for
+/// rows that were copied in the wrong order, because finding one only while inserts are paused would abort that pause.
 pub(super) fn busy_partitions<P>(round: &Round<'_, '_, P>, goals: &[Ends]) -> Partitions {
     let mut busy = Partitions::new();
     for (copier, goal) in round.copiers.iter().zip(goals) {
@@ -108,10 +115,11 @@ pub(super) fn busy_partitions<P>(round: &Round<'_, '_, P>, goals: &[Ends]) -> Pa
     busy
 }
 
-/// The partitions that the first pass has not finished, and that the second one has begun or is about to.
+/// Returns the partitions in which the order of a rebalance's two passes can go wrong: the first pass still has rows to move to
+/// other shards, and the second has begun to copy the rows that stay, or is about to.
 fn open_partitions(round: &Round<'_, '_, impl RebuildPort>) -> Partitions {
     let groups = &round.run.record.groups;
-    // No other part is begun until the last slice is copied.
+    // While a large part is copied in slices, no other part is started, so there is nothing to check.
     if groups.iter().any(|it| it.sliced.is_some()) {
         return Partitions::new();
     }

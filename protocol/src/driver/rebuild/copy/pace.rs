@@ -1,4 +1,5 @@
-//! Y-2: how much a statement may do and when the next may begin, as the spec and the last failures say.
+//! Decides how large each statement of the copy may be and when the next may start, from the spec's limits and recent
+//! failures (Y-2).
 
 use crate::driver::rebuild::failure::{Failure, SEE_THE_LOG, retried};
 use crate::driver::rebuild::port::Effort;
@@ -13,26 +14,29 @@ use crate::types::server_error::QueryError::NoAnswer;
 use crate::types::server_error::{MEMORY_LIMIT_EXCEEDED, S3_ERROR, TOO_MANY_BYTES, TOO_MANY_ROWS};
 
 const CHUNK: Size = Size { rows: 8 << 20, bytes: 1 << 30 };
-/// An ordered chunk is sorted in memory.
+/// A chunk whose INSERT has an ORDER BY is smaller, because it is sorted in memory.
 const ORDERED_CHUNK: Size = Size { rows: 4 << 20, bytes: 256 << 20 };
-/// These sizes bound memory, so they grow only after so many lost slices.
+/// A large part is copied in slices, and starts over if a merge replaces it. Larger slices finish sooner but need more memory, so
+/// they exceed the chunk sizes above only after this many restarts.
 const LOSSES_BY_CHANCE: u32 = 3;
-/// The copy reads a row once, and the proof once in each table.
+/// Each row is read three times: once by the INSERT, and once in each table for the checksums.
 pub(super) const READS_PER_ROW: u64 = 3;
-/// A throttled chunk takes about this long, so that a new limit applies soon.
+/// With a rate limit, a chunk is sized to take about this long, so that a change of the limit applies soon.
 const CHUNK_SECONDS: u64 = 10;
-/// Small copies are all overhead, and say nothing about the speed of a large one.
+/// Estimates assume at least this speed. The time of a small copy is mostly overhead, and says nothing about a large one.
 const BYTES_PER_SECOND_MIN: u64 = 10_000_000;
 const TOO_LARGE: [u32; 3] = [TOO_MANY_ROWS, MEMORY_LIMIT_EXCEEDED, TOO_MANY_BYTES];
 const HALVINGS_MAX: u32 = 8;
-/// After so many chunks without a failure, the size is doubled again.
+/// After this many chunks without a failure, a chunk size that was halved is doubled again.
 const RECOVERY_CHUNKS: u32 = 64;
-/// The same for queries, whose failure leaves nothing to delete.
+/// After this many scans or comparisons without a failure, their halved size is doubled again. That is sooner than for INSERTs,
+/// because a failed SELECT leaves no rows to delete.
 const RECOVERY_QUERIES: u32 = 8;
 const FAILURES_MAX: u32 = 16;
 const HEARTBEAT_MS_MIN: u64 = 1_000;
 
-/// Each kind of work learns only from its own failures, because they need different amounts of memory at different times.
+/// The kinds of statements that a rebuild runs. Each kind shrinks only after its own failures, because they differ in how much
+/// memory they need, and when.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::driver::rebuild) enum Work {
     Copy,
@@ -40,7 +44,7 @@ pub(in crate::driver::rebuild) enum Work {
     Comparison,
 }
 
-/// The last statements of one kind of work.
+/// The recent failures and successes of one kind of statement, and how often its size has been halved.
 #[derive(Debug, Clone, Copy, Default)]
 struct Streak {
     halvings: u32,
@@ -50,19 +54,20 @@ struct Streak {
 
 #[derive(Debug, Clone, Default)]
 pub(in crate::driver::rebuild) struct Pace {
-    /// They are in the order of [`Work`].
+    /// One entry for each variant of [`Work`], in that order.
     streaks: [Streak; 3],
     heartbeat_ms: Option<u64>,
-    /// How often a merge or a DELETE has replaced the part that is being sliced. Larger slices get through between two of them.
+    /// How often a merge or a DELETE has replaced a large part while it was being copied in slices. Each time the slices grow, so
+    /// that the part can be finished before it is replaced again.
     pub(super) lost_slices: u32,
-    /// The prefix of the view or the pass that has sliced a part last.
+    /// Which view of a backfill, or pass of a rebalance, last copied a part in slices. The value is its `Method::prefix`.
     slicer: Option<String>,
-    /// This counts since the last chunk that was proved.
+    /// A weighted count of the chunks in a row whose checksums have differed. The rebuild fails when it reaches `MISMATCHES_MAX`.
     pub(super) mismatches: u32,
-    /// When the last chunk began, and its bytes in the largest group.
+    /// When the last chunk began, and its size in the replica group where it was largest. The rate limit uses both.
     last_begun_ms: u64,
     last_bytes: u64,
-    /// Of the fastest chunk, with its proof.
+    /// The speed of the fastest chunk so far, including the time to verify it.
     bytes_per_second: u64,
 }
 
@@ -97,13 +102,13 @@ impl Pace {
         Effort { halvings: self.halvings(work), bytes_per_second, heartbeat_ms: self.heartbeat_ms }
     }
 
-    /// How long the throttle holds back the next chunk.
+    /// How long the next chunk has to wait to stay within the rate limit `throttle`, which is in bytes per second.
     pub(in crate::driver::rebuild) fn wait_ms(&self, throttle: Option<u64>, now_ms: u64) -> u64 {
         let takes_ms = throttle.map_or(0, |rate| scaled(self.last_bytes, READS_PER_ROW * 1_000, rate));
         self.last_begun_ms.saturating_add(takes_ms).saturating_sub(now_ms)
     }
 
-    /// How long these bytes would take without a throttle.
+    /// Estimates how long it would take to copy this many bytes without a rate limit.
     pub(in crate::driver::rebuild) fn estimate_ms(&self, bytes: u64) -> u64 {
         scaled(bytes, 1_000, self.bytes_per_second.max(BYTES_PER_SECOND_MIN))
     }
@@ -128,13 +133,15 @@ impl Pace {
         }
     }
 
-    /// This method is still in the middle of a part, or has just lost so many first slices.
+    /// Notes that `method` has not finished the large part that it copies in slices. `lost_slices` counts the parts that were
+    /// replaced during their first slice in this round.
     pub(super) fn goes_on_slicing(&mut self, method: &Method, lost_slices: u32) {
         self.lost_slices += lost_slices;
         self.slicer = Some(method.prefix().to_owned());
     }
 
-    /// The chunks of one view must not make those of another small again, whose part would then never get through.
+    /// Returns to the normal chunk size, but only if `method` is the one that needed larger slices. Otherwise one view of a
+    /// backfill would keep shrinking the slices of another, which might then never finish its part.
     pub(super) fn ends_slicing(&mut self, method: &Method) {
         if self.slicer.as_ref().is_none_or(|it| *it == method.prefix()) {
             self.lost_slices = 0;
@@ -145,7 +152,8 @@ impl Pace {
         self.streaks.iter_mut().for_each(|it| it.failures = 0);
     }
 
-    /// Learns from a statement that has failed, and says what the rebuild waits for.
+    /// Counts a failed statement, and halves the size of the next ones if it hit a memory or size limit. Returns the finding that
+    /// says why the rebuild now waits or is blocked.
     pub(in crate::driver::rebuild) fn failed(
         &mut self,
         work: Work,
@@ -158,7 +166,8 @@ impl Pace {
         streak.failures += 1;
         streak.successes = 0;
         if error == NoAnswer && elapsed_ms > HEARTBEAT_MS_MIN {
-            // A proxy may have closed the silent connection. Others cannot take many headers, so there are none until then.
+            // A proxy may have closed the connection as idle, so ask for HTTP progress headers from now on. They are off at
+            // first, because some proxies cannot handle many headers.
             self.heartbeat_ms = Some(HEARTBEAT_MS_MIN.max(elapsed_ms / 4));
         }
         let message = format!(
@@ -174,7 +183,8 @@ impl Pace {
         streak.halvings += u32::from(error.is_among(&TOO_LARGE));
         match retried(what, &server.label, error) {
             why if why.severity == Severity::Block || streak.failures < FAILURES_MAX => why,
-            // An outage of object storage needs nothing from the user of the rebuild.
+            // An S3 outage only makes the rebuild wait, however long it lasts,
+            // because the user has nothing to fix in the rebuild.
             why if error.is_among(&[S3_ERROR]) => why,
             _ => blocks.remedied(SEE_THE_LOG),
         }

@@ -1,5 +1,6 @@
-//! Y-12: a row policy hides the same rows from a chunk and from its checksum. These checks cover the tables in which the
-//! comparison (Y-15) would not find that later.
+//! Checks that no row policy hides rows from a backfill. A policy would hide the same rows from the INSERT and from its checksum,
+//! so the checksums would still agree. These checks cover the tables for which the final comparison would not notice
+//! either (Y-12, Y-15).
 
 use super::round::Round;
 use crate::driver::rebuild::failure::hidden_rows;
@@ -20,7 +21,7 @@ pub(super) async fn check_lookups(port: &impl RebuildPort, method: &Method) -> R
     port.filtered(&feed.lookups).await?.map_or(Ok(()), |table| Err(hidden_rows(&table)))
 }
 
-/// Fails if the query logs show that such a policy may have come and gone during this round.
+/// Fails if the query logs show that a row policy may have hidden rows of a joined table at some time during this round.
 pub(super) async fn check_logged_policies(round: &Round<'_, '_, impl RebuildPort>) -> Result<(), Finding> {
     let Some(feed) = round.method.feed.as_ref().filter(|it| !it.lookups.is_empty()) else { return Ok(()) };
     let since_ms = round.copiers.iter().map(|it| it.server.now_ms).min().unwrap_or(0);
@@ -32,8 +33,9 @@ pub(super) async fn check_logged_policies(round: &Round<'_, '_, impl RebuildPort
     Ok(())
 }
 
-/// Whether the checksum has counted all stored rows of each part of the chunk, or of the part into which that had merged.
-/// It fails if no merge can explain a missing row. `before` and `after` have the source's parts around the chunk.
+/// Checks that no row policy hid source rows: the checksum query must have counted all stored rows of each part of the chunk, or
+/// of the part that it was merged into. Returns false if a merge leaves that open, and fails if rows are missing from an
+/// unchanged part. `before` and `after` are the source's parts before and after the INSERT.
 pub(super) async fn has_seen_every_row(
     reader: &Reader<'_, impl RebuildPort>,
     chunk: &Chunk,

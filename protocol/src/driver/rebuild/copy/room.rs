@@ -1,4 +1,5 @@
-//! Y-19: keeps track of the room on every replica, so that no statement takes the reserve of a volume.
+//! Tracks the free disk space on every replica, so that no statement of the copy uses the reserve that each volume keeps for
+//! other tables (Y-19).
 
 use crate::driver::rebuild::pair::{Pair, sync};
 use crate::driver::rebuild::port::RebuildPort;
@@ -14,26 +15,26 @@ use std::collections::BTreeMap;
 
 /// The disks are read again after this time, or sooner if the copy may have taken an eighth of their room.
 const VALID_MS: u64 = 10_000;
-/// A server that has made no room in this time needs help.
+/// How long the copy waits for a server to free disk space by itself, before it reports the rebuild as blocked.
 const PATIENCE_MS: u64 = 900_000;
-/// A chunk does not shrink below this size to fit.
+/// Chunks shrink when disk space is short, but not below this size.
 const CHUNK_BYTES_MIN: u64 = 1 << 20;
 
 #[derive(Debug, Clone, Default)]
 pub(in crate::driver::rebuild) struct Room {
     pub(super) servers: BTreeMap<ServerUuid, Storage>,
-    /// When they were read, by the monotonic clock. It is `None` if they have to be read again.
+    /// When the disk figures in `servers` were read, by the monotonic clock. `None` if they have to be read again.
     read_ms: Option<u64>,
-    /// The chunks since then have taken at most so many bytes on a server.
+    /// The most bytes that the copy can have written to one server since the disks were last read.
     taken: u64,
-    /// So many bytes on disk come of a thousand that are copied.
+    /// The compression ratio, as bytes on disk for every 1,000 uncompressed bytes that are copied.
     per_mille: u64,
-    /// Since when a statement has had no room.
+    /// Since when the copy has been waiting for disk space. `None` if the last check found enough.
     short_since_ms: Option<u64>,
 }
 
 impl Room {
-    /// Reads the disks, unless the last figures still do.
+    /// Reads the free space of all servers, unless the last figures are recent and little has been written since.
     pub(super) async fn update(
         &mut self,
         run: &mut Run<'_, impl RebuildPort>,
@@ -65,17 +66,19 @@ impl Room {
         self.read_ms = None;
     }
 
-    /// The room above the reserve, on the fullest volume that new rows may land on.
+    /// The free bytes that the copy may still use, on the fullest volume that new rows can be written to.
+    /// The volume's reserve is excluded.
     pub(super) fn spare(&self) -> u64 {
         self.servers.values().map(Storage::spare).min().unwrap_or(u64::MAX).saturating_sub(self.taken)
     }
 
-    /// A chunk of this size takes at most half of that room, even if its rows do not compress.
+    /// The largest chunk that takes at most half of the usable disk space, even if its rows do not compress.
     pub(super) fn chunk_bytes(&self) -> u64 {
         scaled(self.spare() / 2, 1_000, self.per_mille.max(1_000)).max(CHUNK_BYTES_MIN)
     }
 
-    /// It fails unless every replica has room for the copy of so many uncompressed bytes.
+    /// Accounts for the disk space that a copy of this many uncompressed bytes will take.
+    /// Fails if a replica does not have that space.
     pub(super) fn take(&mut self, bytes: u64) -> Result<(), Finding> {
         let needed = with_margin(scaled(bytes, self.per_mille, 1_000)).max(1);
         self.check("the copy", |_| needed)?;
@@ -83,7 +86,8 @@ impl Room {
         Ok(())
     }
 
-    /// It fails unless each volume that the candidate uses has room for its need.
+    /// Fails unless each volume that the candidate uses has room for the bytes that `need` returns for it. `what` names the work
+    /// in the message.
     pub(super) fn check(&mut self, what: &str, need: impl Fn(&Volume) -> u64) -> Result<(), Finding> {
         let checked = self.servers.values().try_for_each(|storage| {
             let mut needy = storage.volumes_in_use().filter(|it| need(it) > 0);
@@ -102,7 +106,8 @@ impl Room {
         Err(why)
     }
 
-    /// It fails if the candidate has too many parts for this stage, on any of these servers.
+    /// Fails if the candidate has too many parts on any of these servers, so that ClickHouse would soon delay or refuse inserts
+    /// into it.
     pub(in crate::driver::rebuild) fn check_parts(
         &self,
         pairs: &[Pair<'_>],

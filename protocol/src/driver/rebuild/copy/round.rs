@@ -1,4 +1,4 @@
-//! Y-2: what the steps of one round share, and the snapshot on which the round plans its chunks.
+//! The state that the steps of one copy round share, and the reads of the servers from which the round plans its INSERTs (Y-2).
 
 use super::pace::{Pace, Work};
 use super::room::Room;
@@ -21,10 +21,11 @@ use crate::types::limits::DISPATCH_PERMIT_MS_MAX;
 use crate::types::rule::Rule;
 use crate::types::server_error::{QUERY_WITH_SAME_ID_IS_ALREADY_RUNNING, UNKNOWN_STATUS_OF_INSERT};
 
-/// Most mutations of a few rows end while so many snapshots are taken.
+/// How often a round polls the tables for a mutation to finish. Most small mutations end within this many polls.
 const SNAPSHOTS_MAX: u32 = 20;
 const POLL_MS: u64 = 50;
-/// A proxy has sent the statement twice, or the server does not know whether Keeper has committed its part.
+/// After these errors a statement may still take effect: a proxy has sent it twice, or the server does not know whether Keeper
+/// has committed the inserted part.
 const MAY_STILL_ARRIVE: [u32; 2] = [QUERY_WITH_SAME_ID_IS_ALREADY_RUNNING, UNKNOWN_STATUS_OF_INSERT];
 
 pub(super) struct Round<'a, 'r, P> {
@@ -32,11 +33,12 @@ pub(super) struct Round<'a, 'r, P> {
     pub(super) pace: &'a mut Pace,
     pub(super) room: &'a mut Room,
     pub(super) shortcuts: &'a mut Shortcuts,
-    /// In a backfill, this is the method of one view while that view's chunk is copied.
+    /// How the rows are copied. In a backfill, this changes to the method of each materialized view
+    /// while that view's rows are copied.
     pub(super) method: &'a Method,
-    /// They are in the order of the record's groups, and none of them has an unfinished mutation.
+    /// The replica that copies for each group, in the order of `record.groups`. None of them has an unfinished mutation.
     pub(super) copiers: &'a [Copier<'a>],
-    /// When their snapshot was complete, by the monotonic clock.
+    /// When the state in `copiers` was read from the servers, by the monotonic clock.
     pub(super) taken_ms: u64,
 }
 
@@ -49,13 +51,14 @@ impl<'a, P: RebuildPort> Round<'a, '_, P> {
         self.method.shard_of(&self.copiers[group].server.uuid)
     }
 
-    /// Gives the blocks of each group to a query across shards.
+    /// Collects the block numbers that `of_group` returns for each replica group, keyed by shard number,
+    /// for a query across shards.
     pub(super) fn by_shard(&self, of_group: impl Fn(usize) -> Ends) -> ByShard {
         (0..self.copiers.len()).map(|at| (self.shard(at), of_group(at))).collect()
     }
 
-    /// Records a change for each of these groups, and gives the statements to send. The record keeps each of them until it
-    /// cannot run any more.
+    /// Saves each group's next INSERT or DELETE in the Keeper record, and returns the statements to send. A statement stays in
+    /// the record until it can no longer run, so that a restarted operator knows to wait for it.
     pub(super) async fn record(&mut self, changes: Vec<(usize, Change)>) -> Step<Vec<Order>> {
         let ahead_ms = self.run.now_ms() - self.taken_ms + DISPATCH_PERMIT_MS_MAX;
         let mut orders = Vec::new();
@@ -72,18 +75,19 @@ impl<'a, P: RebuildPort> Round<'a, '_, P> {
         Ok(orders)
     }
 
-    /// Takes the statement of this group out of the record, unless it may still have an effect.
+    /// Removes this group's statement from the record after it has ended, unless its outcome means that it may still take effect.
     pub(super) fn answered(&mut self, group: usize, outcome: LocalOutcome) {
         let crosses_shards = self.method.variant.crosses_shards();
         self.run.record.groups[group].open.take_if(|_| match outcome {
             LocalOutcome::Done | LocalOutcome::NotSent => true,
-            // The other shards may still be storing what they have got.
+            // After an INSERT across shards has failed, the other shards may still be writing the rows that they received.
             LocalOutcome::Failed(code) => !crosses_shards && !MAY_STILL_ARRIVE.contains(&code),
             _ => false,
         });
     }
 
-    /// A row that does not fit the candidate fails the rebuild. After any other error, a later round tries again.
+    /// Handles a failed statement. If a row does not fit the candidate's definition, the rebuild fails. After any other error, a
+    /// later round tries again.
     pub(super) async fn failed(
         &mut self,
         work: Work,
@@ -99,7 +103,8 @@ impl<'a, P: RebuildPort> Round<'a, '_, P> {
     }
 }
 
-/// What a statement without an answer has done need not be known: its rows are unproved, and a DELETE is repeated while its rows are there.
+/// Waits until every statement that got no answer can no longer be running. Its result need not be known: the rows of such an
+/// INSERT are unverified and get deleted, and a DELETE is repeated for as long as its rows exist.
 pub(super) fn wait_for_unanswered(record: &mut Rebuild, snapshot: &TableSnapshot) -> Result<(), Finding> {
     for group in &mut record.groups {
         let Some(open) = &group.open else { continue };
@@ -116,18 +121,20 @@ pub(super) fn wait_for_unanswered(record: &mut Rebuild, snapshot: &TableSnapshot
     Ok(())
 }
 
-/// Gives each copier the blocks below which it has, from now on, every row that its sources will ever get.
+/// Syncs the replicas. Returns, for each replica group and source partition, a block number below which the replica that copies
+/// has every row, and no running insert can still add one.
 pub(super) async fn fetch_committed(
     run: &Run<'_, impl RebuildPort>,
     snapshot: &TableSnapshot,
 ) -> Step<Vec<Ends>> {
     let copiers = Copier::all(&run.record, snapshot)?;
-    // The parts were read first. So each block below their end is either listed here, or committed and then fetched.
+    // The order matters: the snapshot listed the parts before this read. So each earlier block either shows up here as
+    // uncommitted, or is committed, and the sync below fetches it.
     let uncommitted = uncommitted(run, &copiers).await?;
-    // Waiting for every replica of the candidate slows the copy down to the slowest of them.
+    // Sync the candidate on every replica, so that the copy cannot run ahead of the slowest one.
     let everywhere = Pair::all(&run.record.names, snapshot)?;
     let mut tables = Vec::from_iter(everywhere.iter().map(Pair::candidate));
-    // A scan across shards may read any replica.
+    // A query across shards may read any replica, so in that case the sources are synced on all replicas too.
     let readers =
         if run.record.variant.crosses_shards() { everywhere } else { Pair::first_of_groups(&everywhere) };
     tables.extend(readers.iter().flat_map(|pair| pair.sources(&run.record)));
@@ -135,7 +142,8 @@ pub(super) async fn fetch_committed(
     Ok(copiers.iter().zip(&uncommitted).map(|(it, held)| committed(&it.source, held)).collect())
 }
 
-/// Takes snapshots until two in a row show the same finished mutations. One alone reads parts and mutations at different moments.
+/// Reads the tables until two snapshots in a row show the same mutations, all finished. One snapshot is not enough, because it
+/// reads parts and mutations at different moments.
 pub(super) async fn without_mutations(
     run: &Run<'_, impl RebuildPort>,
     mut earlier: TableSnapshot,

@@ -1,4 +1,5 @@
-//! Y-11: the queries with which one group scans its uncopied rows.
+//! Plans and runs the queries with which one replica group scans the keys of its uncopied rows. They look for rows that the
+//! candidate would merge differently than the target does (Y-11).
 
 use super::pace::Work;
 use super::round::Round;
@@ -13,25 +14,26 @@ use crate::rebuild::division::{Grouping, Keys};
 use crate::rebuild::identity::Scan;
 use crate::rebuild::lookup::Lookup;
 
-/// Up to so many new rows, a query keeps their keys in memory.
+/// With up to this many new rows, a scan keeps their keys in memory.
 const FEW_ROWS: u64 = 1 << 20;
-/// Up to so many, it keeps their hashes.
+/// With up to this many new rows, a scan keeps the hashes of their keys in memory.
 const MANY_ROWS: u64 = 32 << 20;
-/// Otherwise one query groups about this many rows, and spills them to disk.
+/// A scan that has to GROUP BY all keys is split into queries of about this many rows, which may spill to disk.
 const SHARE_ROWS: u64 = 128 << 20;
-/// A sample of the keys has about this many rows.
+/// A scan that checks only a sample of the keys groups about this many rows.
 const SAMPLE_ROWS: u64 = 2 << 20;
-/// A query lists its partitions.
+/// One query covers at most this many partitions, because its text lists them all.
 const PARTITIONS_MAX: usize = 1_000;
 
 pub(super) struct Search<'a> {
     pub(super) group: usize,
-    /// These are the uncopied rows.
+    /// The uncopied rows whose keys are scanned.
     pub(super) rows: Chunk,
     pub(super) scans: Vec<&'a Scan>,
-    /// The candidate may have rows.
+    /// Whether the copy has begun, so that the candidate may already have rows.
     pub(super) has_begun: bool,
-    /// The scan for joined keys takes only one of so many shares of the keys, because the comparison shows the others.
+    /// With `Some(n)`, the scan for different rows that would get the same key checks only one in n keys. The final comparison of
+    /// the tables finds any others.
     pub(super) sampled_shares: Option<u64>,
     batches: Vec<Batch>,
     copied: Ends,
@@ -39,16 +41,17 @@ pub(super) struct Search<'a> {
     effort: Effort,
 }
 
-/// The scans compare the rows in `ranges` with all rows below `ends`.
+/// The rows that are scanned together. The new rows in `ranges` are checked against all rows in the blocks below `ends`.
 struct Batch {
     ranges: Ranges,
     ends: ByShard,
     all_rows: u64,
-    /// It is `None` if the keys of all rows are grouped.
+    /// How a query limits itself to the keys of the new rows. `None` if it has to group the keys of all rows.
     new_keys: Option<Keys>,
 }
 
-/// Gives `None` if one query cannot keep the keys of so many new rows.
+/// Chooses whether a scan keeps the keys of the new rows in memory, or only their hashes. Returns `None` if there are too many
+/// for either.
 pub(super) fn new_keys(request: &Request, new_rows: u64, effort: Effort) -> Option<Keys> {
     let fits = |rows_max: u64| new_rows <= request.threshold(rows_max) >> effort.halvings;
     if fits(FEW_ROWS) { Some(Keys::OfNewRows) } else { fits(MANY_ROWS).then_some(Keys::OfManyNewRows) }
@@ -64,7 +67,7 @@ impl<'a> Search<'a> {
         let (method, record, request) = (round.method, &round.run.record, round.run.request);
         let (group, parts) = (&record.groups[at], round.copiers[at].parts());
         let mut rows = Chunk::all(group, &goals[at]);
-        // A rebalance has scanned most of its tails in earlier rounds.
+        // A rebalance scans the newest parts long before it copies them, so skip the blocks that earlier rounds have scanned.
         for (id, range) in rows.ranges.iter_mut().filter(|_| method.variant.crosses_shards()) {
             range.start = group.watermark(id).scanned.clamp(range.start, range.end);
         }
@@ -80,7 +83,8 @@ impl<'a> Search<'a> {
             Batch { ranges: own.ranges, ends, all_rows, new_keys }
         };
         let mut batches = Vec::new();
-        // Each query would read all of a candidate that has other partitions.
+        // Scan a few partitions at a time if possible. That does not pay if the candidate has rows and another partition key,
+        // because each query would then read all of the candidate.
         if method.scans_each_partition_alone() && (method.keeps_partitions() || !has_begun) {
             for ranges in by_partition(&rows, parts.old, rows_max) {
                 let ends = Ends::from_iter(ranges.iter().map(|(id, range)| (id.clone(), range.end)));
@@ -92,7 +96,8 @@ impl<'a> Search<'a> {
                 let ranges = Chunk::all(&record.groups[at], &goals[at]).ranges.into_iter();
                 copied(at).into_iter().chain(ranges.map(|(id, range)| (id, range.end))).collect()
             };
-            // Above these blocks, a replica may have a later row of a key and lack an earlier one.
+            // The scan stops at these blocks. Above them, a lagging replica may have a later row of a
+            // key but lack an earlier one.
             let ends = if method.variant.crosses_shards() {
                 round.by_shard(reached)
             } else {
@@ -101,7 +106,8 @@ impl<'a> Search<'a> {
             let all_rows = round.copiers[record.linked(at)].iter().map(|it| it.source.rows()).sum();
             batches.push(batch(rows.ranges.clone(), ends, all_rows));
         }
-        // Joined keys may be the cause of a difference, so all keys are scanned after any correction.
+        // Only the first scan may use a sample. If rows had to be copied again, the cause may be rows that share a new key, so
+        // all keys are scanned then.
         let may_sample =
             method.compares_joined_keys() && record.is_before_its_first_comparison() && !has_begun;
         let shares = parts.old.rows() / (request.threshold(SAMPLE_ROWS) >> effort.halvings).max(1);
@@ -122,19 +128,21 @@ impl<'a> Search<'a> {
         !self.scans.is_empty() && self.batches.iter().any(|it| it.new_keys.is_none())
     }
 
-    /// How many rows its scans read together, if they group all keys.
+    /// How many rows all scans of this search read in total, assuming that they group all keys. The progress display uses it.
     pub(super) fn all_rows(&self) -> u64 {
         self.scans.len() as u64 * self.batches.iter().map(|it| it.all_rows).sum::<u64>()
     }
 
-    /// Gives the first scan that finds rows. It reports the rows of each query that has ended.
+    /// Runs the scans, and returns the first that finds a bad row. After each query,
+    /// it calls `report` with the number of rows covered.
     pub(super) async fn run(
         &self,
         reader: Reader<'_, impl RebuildPort>,
         report: &(impl Fn(u64) + Sync),
     ) -> Result<Option<&'a Scan>, Failure> {
         for batch in &self.batches {
-            // The reads for a few keys do not shrink with the new rows, so under a limit the copy might never catch up.
+            // A scan for a few keys ignores the rate limit. It reads about as much however few rows are new, so under the limit
+            // the copy might never catch up.
             let are_few = batch.new_keys == Some(Keys::OfNewRows);
             let effort =
                 Effort { bytes_per_second: self.effort.bytes_per_second.filter(|_| !are_few), ..self.effort };
@@ -172,7 +180,7 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Gives the keys of each query that this scan needs.
+    /// Splits this scan into queries, and returns the set of keys that each of them covers.
     async fn keys(
         &self,
         reader: &Reader<'_, impl RebuildPort>,
@@ -196,7 +204,8 @@ impl<'a> Search<'a> {
     }
 }
 
-/// Divides these rows into batches of whole partitions, each of which one query can take unless it is a single partition.
+/// Divides `rows` into batches of whole partitions, with at most `rows_max` rows each.
+/// A larger partition gets a batch of its own.
 fn by_partition(rows: &Chunk, source: &Parts, rows_max: u64) -> Vec<Ranges> {
     let (mut batches, mut batch_rows) = (Vec::<Ranges>::new(), 0);
     for (id, range) in &rows.ranges {

@@ -1,4 +1,5 @@
-//! Y-3: counts how often proved rows have to be copied again, and fails a rebuild that does not catch up.
+//! Counts how often verified rows have to be copied again, which is called a setback, and fails a rebuild that never catches
+//! up (Y-3).
 
 use crate::driver::rebuild::run::Run;
 use crate::driver::rebuild::stop::{Step, Stop, waits};
@@ -8,10 +9,11 @@ use crate::types::finding::Finding;
 use crate::types::rule::Rule;
 use std::ops::Range;
 
-/// The rebuild fails when the copy is set back this often without getting further than before.
+/// The rebuild fails after rows had to be copied again this many times, without the copy getting further than before.
 const SETBACKS_MAX: usize = 10;
 
-/// Lets `void` take back proved rows of these groups. If it does, the copy is set back.
+/// Calls `void`, which marks copied rows of the `linked` replica groups to be deleted and copied again. If it marks any, this
+/// counts a setback and shows `cause` in the status. Too many setbacks fail the rebuild.
 pub(in crate::driver::rebuild) fn correct<P>(
     run: &mut Run<'_, P>,
     linked: Range<usize>,
@@ -28,7 +30,7 @@ pub(in crate::driver::rebuild) fn correct<P>(
         record.set_back();
     }
     record.groups.splice(linked, groups);
-    // One mutation sets every shard back.
+    // The limit grows with the number of shards, because a single mutation counts once on each of them.
     if record.setbacks.count > SETBACKS_MAX * record.groups.len() {
         let reloads = if record.dictionaries.is_some() { "changes of the dictionaries, " } else { "" };
         let message = format!(

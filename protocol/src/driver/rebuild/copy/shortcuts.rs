@@ -1,4 +1,5 @@
-//! Y-2, Y-5, Y-15: the work that a large chunk can do without: its sort, its checksums, and a second read for the comparison.
+//! Decides which work the copy can skip for a large chunk of rows: sorting it, verifying its checksums, and reading it a second
+//! time for the final comparison. Rules Y-2, Y-5 and Y-15.
 
 use crate::driver::rebuild::port::Tally;
 use crate::observation::parts::Parts;
@@ -10,24 +11,28 @@ use crate::types::canonical::Digest;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-/// A smaller chunk would save less than a statement costs.
+/// A chunk needs this many rows before skipping its sort or its checksums is worthwhile. Below that,
+/// the overhead of a statement dominates.
 pub(super) const LARGE_ROWS: u64 = 1 << 16;
-/// The first chunk has checksums in any case, so it has at most so many rows if the others need none.
+/// The first chunk is always verified by checksums. If later chunks can skip theirs,
+/// it is kept this small so that it costs little.
 pub(super) const FIRST_CHUNK_ROWS: u64 = 1 << 18;
-/// A row that expires within this time may be gone before it is compared.
+/// A row whose TTL ends within this time may be deleted before the two tables are compared.
 const LASTING_SECONDS: u64 = 7 * 86_400;
 
 #[derive(Debug, Clone, Default)]
 pub(in crate::driver::rebuild) struct Shortcuts {
-    /// A comparison has begun, so a partition may have its result before a chunk arrives.
+    /// Whether a comparison of the two tables has begun. From then on, a chunk may go into a partition that is already compared.
     pub(in crate::driver::rebuild) has_compared: bool,
-    /// In these partitions a part may only look merged, as one does that was attached from a MergeTree. An empty id stands for all.
+    /// The partitions in which a part looks merged but may still repeat a key, such as a part that was attached from a plain
+    /// MergeTree. An empty id stands for all partitions.
     pub(in crate::driver::rebuild) unmerged: Partitions,
-    /// What the ledger has read, by group and by the prefix of the view.
+    /// The checksums of source parts that a backfill has read while it copied them, so that the comparison need not read them
+    /// again. The key is the replica group and the view's `Method::prefix`.
     pub(in crate::driver::rebuild) read: BTreeMap<(usize, String), Vec<ReadRows>>,
 }
 
-/// The sums of all rows at these offsets of a source's part.
+/// The row counts and checksums of a range of rows in one source part. They are grouped by the hour in which the rows expire.
 #[derive(Debug, Clone)]
 pub(in crate::driver::rebuild) struct ReadRows {
     pub(in crate::driver::rebuild) part: Digest,
@@ -41,15 +46,17 @@ impl Shortcuts {
         self.unmerged.iter().any(|id| id.is_empty() || partition.is_none_or(|own| own == id))
     }
 
-    /// Whether the comparison will cover what the checksums of a chunk would, unless its rows expire first. After a setback all
-    /// chunks have them, so that a value which cannot be copied is named.
+    /// Whether a chunk can do without checksums because the final comparison checks the same values. The caller must check that
+    /// its rows do not expire first. Once rows had to be copied again, every chunk gets checksums,
+    /// which can name the column that differs.
     pub(super) fn may_skip_checksums(&self, method: &Method, record: &Rebuild) -> bool {
         let is_covered = method.is_plain()
             || (method.compares_every_value() && method.is_of_a_rebuild() && !self.has_compared);
         is_covered && record.corrections == 0
     }
 
-    /// Keeps the ledger's sums of each part in which the chunk has counted every stored row. `table` has the source's own parts.
+    /// Saves the checksums that a backfill has just read, so that the comparison can reuse them. It keeps only those of parts in
+    /// which the query counted every stored row of the chunk. `table` has the parts of the view's source table.
     pub(super) fn keep_sums(
         &mut self,
         group: usize,
@@ -78,7 +85,8 @@ impl Shortcuts {
     }
 }
 
-/// Whether no TTL deletes a row of this chunk for a while. The parts know only the deadlines of the target.
+/// Whether no TTL will delete a row of this chunk within `LASTING_SECONDS`. The parts show only when the target's TTL ends, so
+/// the answer is false if the candidate has a TTL that the target lacks.
 pub(super) fn lasts(method: &Method, chunk: &Chunk, source: &Parts, now_seconds: u64) -> bool {
     let rules = &method.criteria.own_expiry;
     rules.new.iter().all(|it| rules.old.contains(it))

@@ -1,7 +1,8 @@
-//! Y-5: copies one chunk in each group, and proves that the candidate's new parts have exactly its rows.
+//! Copies one chunk of rows in each replica group, and verifies that the candidate's new parts contain exactly those rows (Y-5).
 //!
-//! The proof compares two checksums: one of the chunk, which is read beside the INSERT, and one of the parts that the INSERT has added.
-//! A chunk needs no checksums if the comparison (Y-15) is sure to cover its rows.
+//! The verification, which the code calls a proof, compares two checksums. One is read from the source while the INSERT runs, and
+//! the other from the parts that the INSERT has added. A chunk needs neither if the final comparison is sure to cover its
+//! rows (Y-15).
 
 use super::pace::Work;
 use super::policies::{check_logged_policies, check_lookups, has_seen_every_row};
@@ -27,44 +28,49 @@ use futures_util::future::{join, join_all};
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-/// The rebuild fails when the chunks that differed in a row weigh this much.
+/// Each checksum mismatch in a row adds a weight (see `Verdict::Different`),
+/// and the rebuild fails when the total reaches this limit.
 const MISMATCHES_MAX: u32 = 40;
-/// A message names the columns that differ up to this length.
+/// An error message lists the columns that differ, and cuts that list off at this length.
 const COLUMNS_BYTES_MAX: usize = 1_000;
 
-/// One row has the checksum. A backfill has further rows for its ledger, and a chunk that is not checked has none.
+/// The result of a checksum query. One row has the total, and a backfill gets more rows with the sums for its final comparison.
+/// The result is empty if the chunk skips its checksums.
 type Checksum = Result<Vec<Tally>, Failure>;
 
-/// The chunk of one group.
+/// The rows that one replica group copies in this round, with one INSERT.
 struct Transfer<'a> {
     group: usize,
-    /// The parts from which the chunk was chosen.
+    /// The source's parts at the time when the chunk was chosen.
     source: &'a Parts,
     chunk: Chunk,
     effort: Effort,
 }
 
-/// The chunks that are proved together. In a rebalance these are all, because any group may get the rows of any other.
+/// The chunks whose checksums are added up and verified together. Usually that is one chunk. In a rebalance it is those of all
+/// shards, because any shard may get rows from any other.
 struct Batch<'a> {
     groups: Range<usize>,
     transfers: Vec<&'a Transfer<'a>>,
     read: Vec<Tally>,
     stored: Vec<Tally>,
-    /// No row of the sources can have been hidden from the chunks.
+    /// Whether it is certain that no row policy hid source rows from these chunks.
     is_complete: bool,
 }
 
 enum Verdict {
     Proved,
-    /// A merge or a mutation has changed the parts meanwhile, so the checksums say nothing.
+    /// A merge or a mutation changed the parts during the copy, so the checksums cannot be compared.
     Overtaken,
-    /// The checksums differ. That weighs little if the source's parts have changed between its two reads.
+    /// The checksums differ. `weight` counts towards `MISMATCHES_MAX`. It is small if the source's parts changed meanwhile,
+    /// because the INSERT and the checksum query may then have read different rows.
     Different {
         weight: u32,
     },
 }
 
-/// A chunk that is not proved stays out of the record, so the next round deletes it.
+/// Copies each replica group's chunk and verifies it. Only verified chunks are recorded as copied, so the next round deletes the
+/// rows of any other from the candidate.
 pub(super) async fn copy_and_prove(
     round: &mut Round<'_, '_, impl RebuildPort>,
     chunks: Vec<Option<Chunk>>,
@@ -96,7 +102,7 @@ pub(super) async fn copy_and_prove(
     Ok(())
 }
 
-/// Sends the INSERT of each chunk, and gives the chunk's checksum in the source.
+/// Sends the INSERT of each chunk, and returns the checksum of each chunk's rows in the source.
 async fn copy(
     round: &mut Round<'_, '_, impl RebuildPort>,
     transfers: &[Transfer<'_>],
@@ -104,7 +110,8 @@ async fn copy(
     let begun_ms = round.run.now_ms();
     let copy = |it: &Transfer<'_>| (it.group, Change::Copy { chunk: it.chunk.clone(), effort: it.effort });
     let orders = round.record(transfers.iter().map(copy).collect()).await?;
-    // The checksum starts together with the INSERT, so both nearly always read the same parts. A merge between them could remove rows.
+    // Start the checksum query together with the INSERT, so that both nearly always read the same parts. If one ran after the
+    // other, a merge in between could remove rows.
     let is_checked = is_checked(round, transfers);
     let checksums = transfers.iter().map(|it| {
         checksum(round.reader(it.group), is_checked.then(|| of_source(round, it.chunk.clone())), it.effort)
@@ -119,14 +126,15 @@ async fn copy(
     Ok(results)
 }
 
-/// Compares what was read with the candidates' new parts, and records the chunks that agree. It gives the bytes of the largest chunk.
+/// Compares the source's checksums in `read` with those of the candidate's new parts, and records the chunks that match as
+/// copied. Returns the size of the largest chunk in bytes.
 async fn prove(
     round: &mut Round<'_, '_, impl RebuildPort>,
     transfers: &[Transfer<'_>],
     read: &[Checksum],
 ) -> Step<u64> {
     if round.method.variant.crosses_shards() {
-        // Another replica may have got the rows.
+        // An INSERT across shards may have written to any replica, so fetch its parts before reading their checksums.
         sync(round.run.port, round.copiers.iter().map(|it| it.pair().candidate()).collect()).await?;
     }
     let snapshot = round.run.snapshot().await;
@@ -174,7 +182,8 @@ async fn prove(
                 check_narrow_sums(round, batch.groups.clone(), &after).await?;
                 batch.commit(&mut round.run.record.groups, round.method, &after);
             }
-            // The next round counts the loss of a later slice.
+            // Count a large part that was replaced during its first slice. If that happens in a later slice, the next round
+            // counts it.
             Verdict::Overtaken => lost_slices += u32::from(batch.begins_slices(groups)),
             Verdict::Different { weight } if round.pace.mismatches + weight >= MISMATCHES_MAX => {
                 let columns = differing_columns(round, &batch, &after).await;
@@ -192,7 +201,8 @@ async fn prove(
     Ok(bytes)
 }
 
-/// Reads both checksums again, for each column alone. It names no column if a query fails.
+/// Finds the columns that differ after a checksum mismatch, by reading both checksums for each column.
+/// Returns none if a query fails.
 async fn differing_columns(
     round: &Round<'_, '_, impl RebuildPort>,
     batch: &Batch<'_>,
@@ -215,7 +225,8 @@ async fn differing_columns(
     differences.into_iter().filter(|(_, difference)| *difference != 0).map(|(column, _)| column).collect()
 }
 
-/// Y-12: fails the backfill if a merge would wrap a sum. The new parts have not merged yet, and the older sums have passed this check.
+/// Fails the backfill if merging the new parts would overflow a sum in a narrow integer column. The check is reliable because the
+/// new parts have not merged yet, and the older sums have passed it already (Y-12).
 async fn check_narrow_sums(
     round: &mut Round<'_, '_, impl RebuildPort>,
     groups: Range<usize>,
@@ -234,7 +245,8 @@ async fn check_narrow_sums(
     Ok(())
 }
 
-/// The first chunk is always checked, so that a value which cannot be copied fails the rebuild early.
+/// Whether these chunks are verified by checksums. The first chunk always is, so that a value which cannot be copied fails the
+/// rebuild early.
 fn is_checked(round: &Round<'_, '_, impl RebuildPort>, transfers: &[Transfer<'_>]) -> bool {
     let (method, record) = (round.method, &round.run.record);
     let will_be_compared =
@@ -271,7 +283,8 @@ async fn checksum(
 impl<'a> Transfer<'a> {
     fn new(round: &Round<'a, '_, impl RebuildPort>, group: usize, chunk: Chunk) -> Self {
         let source = &round.copiers[group].source;
-        // The server would also count the rows that it skips in a merged part. Two statements share the limit.
+        // A chunk that starts inside a merged part gets no rate limit, because the server would count the skipped rows against it
+        // too. Otherwise the INSERT and the checksum query run together, so each gets half of the limit.
         let skips_rows = chunk.ranges.iter().any(|(id, range)| source.has_part_across(id, range.start));
         let rate = round.run.throttle().filter(|_| !skips_rows).map(|rate| rate.div_ceil(2));
         Self { group, source, chunk, effort: round.pace.effort(Work::Copy, rate) }
@@ -282,7 +295,8 @@ impl<'a> Transfer<'a> {
             >= round.run.request.threshold(LARGE_ROWS)
     }
 
-    /// Estimates the bytes that the copy has read. The rows that a view gives say nothing about that.
+    /// Estimates how many bytes the INSERT reads from the source. It uses the checksum's row count if there is one, except in a
+    /// backfill, where that counts the rows that the view produces.
     fn bytes(&self, method: &Method, group: &Group, read: &[Tally]) -> u64 {
         let rows = if self.chunk.is_excluded {
             0
@@ -295,7 +309,8 @@ impl<'a> Transfer<'a> {
         scaled(size.bytes, rows, size.rows)
     }
 
-    /// With rivals, the parts of the other shards may have changed.
+    /// Whether the chunk's source parts are unchanged. Always false if the chunk also depends on other shards' parts (`rivals`),
+    /// because those may have changed.
     fn has_the_same_parts(&self, now: &Parts) -> bool {
         self.chunk.rivals.is_none()
             && self.chunk.parts(self.source).eq(self.chunk.parts(now))
@@ -333,7 +348,7 @@ impl<'a> Batch<'a> {
         self.transfers.iter().any(|it| it.chunk.slice.is_some() && groups[it.group].sliced.is_none())
     }
 
-    /// Moves the watermarks past the chunks, and counts the candidates' new parts as proved.
+    /// Records the chunks as copied, and the candidate's new parts as verified.
     fn commit(&self, groups: &mut [Group], method: &Method, after: &[Copier<'_>]) {
         if self.begins_slices(groups) && self.groups.len() > 1 {
             set_checkpoint(groups);
@@ -342,7 +357,8 @@ impl<'a> Batch<'a> {
             chunk.commit(&mut groups[*group], source, after[*group].parts().new);
         }
         if method.feed.is_some() {
-            // The ledgers of linked groups count together, so the first one takes all sums.
+            // A backfill keeps running totals of its checksums (the ledger) for the final comparison. The totals of groups that
+            // exchange rows are only ever compared together, so all sums go to the first group.
             groups[self.groups.clone()].iter_mut().for_each(|group| _ = group.ledger.get_or_insert_default());
             let ledger = groups[self.groups.start].ledger.get_or_insert_default();
             ledger.fed.add(self.read.iter().filter_map(Tally::of_hour));
