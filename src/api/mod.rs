@@ -1,4 +1,4 @@
-//! The Kubernetes API. Its kinds are split by who writes them.
+//! The custom resources of the operator, from which `crds/` is generated. The kinds are split by who writes them.
 //!
 //! `PublicationCluster` is the platform's, `ClusterPublication`, `PublicationSet`, `TableRebuild`, `PublicationPlan` and
 //! `PublicationPrune` the author's, `PublicationVerdict` the adjudicator's, `PublicationApproval` the approver's.

@@ -1,4 +1,5 @@
-//! ClickHouse over HTTP(S): the protocol's ports `ControlTable`, `Catalog` and `Ddl`.
+//! Talks to ClickHouse over HTTP(S). It implements the traits `ControlTable`, `Catalog` and `Ddl`, through which the protocol
+//! reaches the servers.
 //!
 //! A [`Connection`] is built for each pass. Reads are bounded; mutations and distributed statements go over the
 //! one-shot transport (C-4). Nothing here decides or keeps a server's text. Only reads are ever sent again: when a server

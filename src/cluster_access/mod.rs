@@ -1,5 +1,5 @@
-//! From Kubernetes objects to what the protocol asks for: access, facade root, names, connection. The controller and
-//! the commands share it, so that `plan` says what the operator would do.
+//! Turns Kubernetes objects into what the protocol needs: access rules, the control table's root in Keeper, table names and a
+//! connection. The controllers and the commands share this code, so that `plan` says what the operator would do.
 
 pub(crate) mod checks;
 pub(crate) mod credentials;

@@ -1,4 +1,5 @@
-//! What an admission would say, and the statements that would run. The `plan` command and the operator both ask here.
+//! Previews an operation: what its checks would find, and which statements would run. The `plan` command and the PublicationPlan
+//! controller both use it.
 
 pub mod assemble;
 mod before_load;

@@ -1,4 +1,4 @@
-//! How findings and results are shown. The commands share it with the plans that the operator writes.
+//! Formats findings and results as text, for the commands and for the plans that the operator writes.
 
 pub(crate) mod audit;
 pub(crate) mod label;

@@ -1,4 +1,5 @@
-//! How receipts lie in Kubernetes: a ConfigMap for each, and one that lists them, so that nobody has to list ConfigMaps.
+//! Stores audit receipts in Kubernetes. Each has a ConfigMap, and one more ConfigMap lists them,
+//! so that nobody has to list ConfigMaps.
 
 pub(crate) mod store;
 

@@ -1,4 +1,5 @@
-//! B: what must hold before a slot is taken (B-1..B-8), and again before the dispatch ([`crate::admission::revalidation`]).
+//! The checks that a publication must pass before it changes anything. [`crate::admission::revalidation`] checks again just
+//! before the statement is sent. Rules B-1 to B-8.
 
 pub(crate) mod absence;
 pub mod activity;

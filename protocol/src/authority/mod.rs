@@ -1,4 +1,5 @@
-//! C: compare-and-swap over a raw port: mutate once, read exactly, compare, and only then issue the permit.
+//! Updates a Keeper record by compare-and-swap: it writes once, reads the record back, and compares. Only a write that is
+//! verified in this way gives a permit, which is the right to send one statement. Section C of the protocol.
 
 pub mod control_table;
 pub mod local;

@@ -1,5 +1,5 @@
-//! Explicit-state model checking of the real protocol: every reachable state of small worlds, with the real driver,
-//! step, authority, queue and record code in each worker. See `docs/internals/verification.md`.
+//! The model checker. It explores every reachable state of small simulated clusters, whose workers run the real driver, step,
+//! authority, queue and record code. See `docs/internals/verification.md`.
 
 mod absence;
 mod configs;

@@ -1,4 +1,5 @@
-//! V: which replicas hold a table, and the next step towards that. ClickHouse's replication moves the data.
+//! Decides which replicas should hold a table, and the next step towards that. ClickHouse's replication moves the data.
+//! Section V of the protocol.
 //!
 //! Every step follows from what the servers show now, so a transition goes on after any crash and after any change of the spec.
 

@@ -1,5 +1,6 @@
-//! The receipt of one publication: everything that can be said of it in one document, for whoever asks later. Tokens and
-//! the fence are named by digest, rows are only counted. Pure: how it is kept and shown is the operator's.
+//! Builds and verifies audit receipts. A receipt is one document with all that is known about one publication. It has only
+//! digests of the tokens and the fence, and only counts of the rows. This module does no I/O: the
+//! operator crate stores and shows receipts.
 //!
 //! `account` is a function of the authority record. Its digest is written into that record by the very CAS that writes
 //! the rest (no CAS is made for it), so that a receipt that was changed afterwards differs from what Keeper says.

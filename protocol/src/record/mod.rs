@@ -1,4 +1,5 @@
-//! C: the record of one target in Keeper, as the protocol works with it. `codec` stores it in the format `v1` or `v2`.
+//! The record that Keeper holds for each target table, with the state of its current operation. `codec` stores it in the format
+//! `v1` or `v2`. Section C of the protocol.
 
 mod absent;
 pub(crate) mod account;

@@ -1,4 +1,5 @@
-//! J: what a person's verdict may change, judged from the record and the evidence alone. It sends no statement.
+//! Decides what a person's verdict on a stuck operation may change, from the Keeper record and what the servers show. It sends no
+//! statement. Section J of the protocol.
 
 mod bound;
 mod ended;

@@ -1,4 +1,5 @@
-//! B, F: facts about members. Several queries, no snapshot: the protocol reads the record before and after.
+//! Reads what the protocol needs to know about the replicas and their tables. That takes several queries, which are no consistent
+//! snapshot, so the protocol reads the Keeper record before and after them. Sections B and F of the protocol.
 
 mod activity;
 pub(crate) mod aftermath;

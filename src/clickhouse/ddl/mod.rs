@@ -1,4 +1,4 @@
-//! D: distributed statements. `send.rs` sends each once, and `evidence/` reads what became of them.
+//! Runs ON CLUSTER statements. `send.rs` sends each once, and `evidence/` reads what became of them. Section D of the protocol.
 
 pub(super) mod evidence;
 pub(crate) mod local;

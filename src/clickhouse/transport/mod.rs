@@ -1,4 +1,5 @@
-//! Calls to one server over the `clickhouse` crate: bounded reads, and the one-shot transport of C-4.
+//! Sends HTTP requests to one server with the `clickhouse` crate. Reads are bounded, and writes and DDL are one-shot calls, which
+//! are sent at most once. Rule C-4.
 //!
 //! Every one-shot call has its own client and its own [`Wire`]: a new connection, no pool, no retry, no redirect. Reads may
 //! use the connection of an earlier read. The crate does the HTTP of both kinds of call; what it hides (whether a byte was written, how often it connected) is seen

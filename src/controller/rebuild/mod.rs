@@ -1,4 +1,5 @@
-//! The controller of `TableRebuild` (Y). It has its own watch, so a missing CRD or right stops nothing else.
+//! The controller of `TableRebuild`. It has its own watch, so a missing CRD or RBAC permission stops no other controller.
+//! Section Y of the protocol.
 
 mod ended;
 mod events;

@@ -1,4 +1,5 @@
-//! W: turns the rows of request tables into ClusterPublications and PublicationSets, and writes their outcomes back.
+//! Lets users publish from SQL. It turns the rows of request tables into ClusterPublications and PublicationSets, and writes
+//! their outcomes back. Section W of the protocol.
 //!
 //! Each cluster with request tables has one task. It keeps nothing that a row or an object does not have, so it can be stopped
 //! at any point, and is replaced whenever its settings change.

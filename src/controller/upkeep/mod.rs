@@ -1,5 +1,5 @@
-//! The work on a PublicationCluster that no object asks for: expiry of retained tables, the drift watch, repairs
-//! whose object is gone, and clearing fenced names.
+//! The background work on a PublicationCluster. It drops retained tables when they expire, watches published tables for
+//! drift, repairs swaps whose object is gone, and clears fenced names.
 //!
 //! It runs beside the cluster's controller, so that a slow replica delays no examination, and nothing due causes a probe.
 

@@ -1,4 +1,5 @@
-//! One of several operators works, the others stand by: docs/operations/deployment.md. Safety does not depend on it (K28).
+//! Leader election: one operator pod works while the others stand by (docs/operations/deployment.md). Publications stay safe even
+//! if two pods lead at once (K28).
 
 pub(crate) mod election;
 mod lease;

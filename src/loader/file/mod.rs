@@ -1,4 +1,4 @@
-//! A file as the source of a load. It becomes a query over `input()`, so it is loaded as any query is.
+//! Loads a candidate from a file. The file becomes a query over `input()`, and is then loaded like any other query.
 //!
 //! The client finds where each row begins and ends, and numbers it by its line. ClickHouse parses the values, and tests each
 //! before it stores it.

@@ -1,4 +1,5 @@
-//! N-2, N-3: who is writing to the candidate or the target right now. Also whether the operator's own session may run DDL (B-4).
+//! Checks who is writing to the candidate or the target right now, and whether the operator's own session may run DDL.
+//! Rules N-2, N-3 and B-4.
 //!
 //! Both can change at any moment, so they are read at admission and again at the last check before dispatch. They are read
 //! *before* health and row count: an INSERT that ended in between would otherwise be missing from both.

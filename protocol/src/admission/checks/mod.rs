@@ -1,4 +1,4 @@
-//! checks of the candidate's rows, and approval.
+//! The checks that a user declares for the candidate's rows, and the approval that a publication may need. Rules.
 //!
 //! A check may run for minutes, so no pass runs one. A pass reads the content version, and judges the measurements that were
 //! taken for that version. If there are none, its [`Audit`] lists the queries, and the caller brings their results to a later pass.

@@ -1,4 +1,4 @@
-//! P-5: `distributeBy` proves that each row of the candidate is on the shard where a Distributed table would have put it.
+//! Checks `distributeBy`: each row of the candidate must be on the shard where a Distributed table would have put it. Rule P-5.
 //!
 //! [`Distribution::of`] judges the definitions and says what to scan, and [`Distribution::judge`] judges the scans.
 

@@ -1,4 +1,4 @@
-//! T-1, T-2: what must hold before partitions are replaced.
+//! The checks that a publication must pass before it replaces partitions of the target. Rules T-1 and T-2.
 
 mod structure;
 

@@ -1,5 +1,6 @@
-//! B-4, B-7, B-9, K04, K08, K17, K19, K21: what an admitted operation would run into later, judged before the slot is
-//! taken. A pure judgement over facts of every member.
+//! Finds problems that a publication would otherwise meet halfway, such as missing grants, dependent views, or a table too large
+//! to drop. It only judges facts that were read from every replica, before the Keeper record is taken.
+//! Rules B-4, B-7 and B-9, and cases K04, K08, K17, K19 and K21 of tools/cases.required.
 
 pub(crate) mod aftermath;
 mod breakage;

@@ -1,4 +1,4 @@
-//! U-1, U-2: foreign keys between published tables.
+//! Checks the foreign keys that are declared between published tables. Rules U-1 and U-2.
 //!
 //! A [`Survey`] says which records and tables to read, and judges them. As with checks, no pass runs an orphan scan: the
 //! [`Assessment`] lists the scans as jobs, and the caller brings their results to a later pass.

@@ -1,4 +1,5 @@
-//! B-5, B-6: the KeeperMap facade: where it is, whether it is one, and when it may be created.
+//! The control table is the KeeperMap table that stores the operator's records. This module says where it is, checks that an
+//! existing table is the right one, and decides when it may be created. Rules B-5 and B-6.
 
 mod bootstrap;
 mod fence;

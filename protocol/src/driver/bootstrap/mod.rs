@@ -1,4 +1,5 @@
-//! B-4, B-5, B-6, O-2: the state machine that creates the control table of a PublicationCluster and binds it.
+//! The state machine that creates the control table of a PublicationCluster, and binds it to that cluster.
+//! Rules B-4, B-5, B-6 and O-2.
 //!
 //! One pass takes these steps in order and stops at the first finding:
 //!

@@ -1,4 +1,4 @@
-//! Whether a candidate may be published, from reads alone. The operator and `plan` both run this code.
+//! Decides whether a candidate may be published, and only reads to do so. The operator and the `plan` command both run this code.
 //!
 //! [`admission`] lists the stages before the Keeper record is taken, and [`last_check`] those before the statement is sent.
 //! Both are pure. A stage that lacks a fact names the [`Read`]; the caller performs it, adds the answer to the [`Facts`] and

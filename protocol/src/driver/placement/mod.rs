@@ -1,4 +1,5 @@
-//! V: one pass over a table's placement. It looks, takes the next step that `placement/` decides, and looks again.
+//! Brings a table onto the replicas that its TablePlacement asks for. It reads the servers, takes the next step that
+//! `crate::placement` decides, and reads them again. Section V of the protocol.
 //!
 //! Dropping the future is as safe as a crash. Every statement but a sync needs a permit from a verified write of the record.
 

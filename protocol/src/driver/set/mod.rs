@@ -1,4 +1,4 @@
-//! S: several tables that are published together, or not at all.
+//! Publishes the tables of a PublicationSet together, or not at all. Section S of the protocol.
 //!
 //! Each table has its own record, operation and [`Driver`](super::Driver). `coordinator.rs` decides how far each driver may
 //! go, and makes the set's two decisions. `pass.rs` keeps the drivers of one pass, and `shell.rs` runs them over the ports.

@@ -1,5 +1,6 @@
-//! One pass over one verdict: read everything afresh, judge, store by compare-and-swap. Driven from the record alone,
-//! so it works when the publication object is gone; it can neither dispatch nor yield a permit.
+//! Applies a PublicationVerdict, which is a person's decision about a stuck operation. It reads the current state, checks the
+//! verdict, and stores it by compare-and-swap. It starts from the Keeper record, so it also works when the publication's object
+//! is gone. It cannot send DDL, or permit anyone else to.
 
 mod binding;
 pub(crate) mod excuse;

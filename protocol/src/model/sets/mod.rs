@@ -1,4 +1,5 @@
-//! S: every interleaving of the Keeper requests of sets and single publications over three records.
+//! The model checker for PublicationSets. It tries every order in which sets and single publications can send their Keeper
+//! requests for three records. Section S of the protocol.
 
 mod worker;
 mod world;

@@ -1,4 +1,4 @@
-//! P-6: what the replicas and Keeper show of a `Replicated` database.
+//! The state of a `Replicated` database, as its replicas and Keeper report it. Rule P-6.
 //!
 //! Such a database has a DDL log of its own. `location.rs` finds it, `replicas.rs` matches its replicas with the cluster's,
 //! and `log.rs` turns its entries into the rows that the rules of sections D and E judge.

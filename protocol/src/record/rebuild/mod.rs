@@ -1,4 +1,5 @@
-//! Y: the row of the control table in which a target's rebuild keeps its progress and its pause.
+//! The record of a rebuild: the row of the control table that stores how far the copy has come, and whether inserts are paused.
+//! Section Y of the protocol.
 #![allow(missing_docs)]
 
 mod compared;

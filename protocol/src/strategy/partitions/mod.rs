@@ -1,4 +1,5 @@
-//! T: replaces some partitions of the target with those of the candidate, which is called the source here.
+//! Replaces some partitions of the target with those of the candidate, which is called the source here.
+//! Section T of the protocol.
 //!
 //! The record stays DISPATCHING until every replica has applied every partition. Then section G drops the source.
 //!

@@ -1,4 +1,5 @@
-//! Q: brings every member to one side of an interrupted swap, with statements for single servers.
+//! Repairs an interrupted swap, so that all replicas have the new table or all have the old one. Each statement goes to a single
+//! server. Section Q of the protocol.
 //!
 //! `holding.rs` reads where each member has its two tables, and `turn.rs` decides what follows from that. Neither looks at the
 //! DDL queue or at a statement's answer: any statement may still be on its way, until the name that it needs is gone.

@@ -1,4 +1,4 @@
-//! D-3: reads what became of distributed statements. Every read of the DDL queue goes through [`EvidenceReader`].
+//! Reads what became of ON CLUSTER statements. Every read of the DDL queue goes through [`EvidenceReader`]. Rule D-3.
 //!
 //! The reader chooses the server to ask.
 

@@ -1,4 +1,5 @@
-//! Y: what a rebuild reads of the system tables, and its statements that touch no row.
+//! The SQL of a rebuild. This file has its reads of the system tables and the statements that touch no row, and the submodules
+//! have the rest. Section Y of the protocol.
 //!
 //! A row or a tuple that is read into a struct of the protocol has the fields of that struct, in their order.
 

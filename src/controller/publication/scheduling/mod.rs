@@ -1,4 +1,4 @@
-//! Which publication is reconciled when.
+//! Decides when each publication is reconciled, and how many are reconciled at once.
 
 pub(crate) mod concurrency;
 pub(crate) mod pending_releases;

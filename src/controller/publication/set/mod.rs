@@ -1,5 +1,5 @@
-//! One reconcile of a PublicationSet. Each table goes through the steps of a ClusterPublication; the protocol's coordinator
-//! makes one pass for all of them, and one status shows it.
+//! Reconciles a PublicationSet. Each table goes through the steps of a ClusterPublication. The protocol's coordinator makes one
+//! pass for all tables, and one status shows the result.
 
 mod pass;
 mod report;

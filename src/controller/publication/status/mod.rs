@@ -1,4 +1,5 @@
-//! Status of a ClusterPublication: a pure projection of (old, report, now). It decides nothing.
+//! Computes the status of a ClusterPublication from its previous status, the driver's report and the time. It does no I/O and
+//! decides nothing.
 
 pub(super) mod checks;
 mod evidence;

@@ -1,4 +1,5 @@
-//! From the last check to the answer of a statement. Only a verified write of the record permits one.
+//! Sends one statement of a publication: it makes the last check, writes the Keeper record, sends the statement and takes its
+//! answer. Nothing is sent unless the write of the record is verified.
 
 pub(super) mod last_check;
 pub(super) mod partitions;

@@ -1,4 +1,4 @@
-//! What a driver does as one table of a set, and about a record that another set holds.
+//! The extra steps of a publication whose table belongs to a PublicationSet, or whose Keeper record is held by another set.
 
 pub(super) mod gates;
 pub(super) mod guest;

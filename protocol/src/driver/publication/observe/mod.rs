@@ -1,4 +1,5 @@
-//! After the first dispatch: observe, decide, perform (F, G).
+//! Follows a publication after its first statement is sent: it reads what happened on each replica, and decides and takes the
+//! next step. Sections F and G of the protocol.
 
 pub(super) mod database;
 pub(super) mod explain;

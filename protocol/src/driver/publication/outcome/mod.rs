@@ -1,4 +1,5 @@
-//! How a pass ends: its report, what becomes of the object, and what the next pass is told.
+//! Builds the result of one pass (one reconcile) of a publication: its report, what becomes of the Kubernetes object, and what
+//! the next pass needs to know.
 
 pub(super) mod conclusion;
 pub(super) mod drop_retry;

@@ -1,4 +1,5 @@
-//! Q: the steps of a pass that repairs a swap. From the stored direction to the stored proof, they replace those of section F.
+//! The steps that repair a swap which has reached only some replicas. They replace the usual observation from when the repair's
+//! direction is stored until its result is verified and stored. Section Q of the protocol, in place of section F.
 
 pub(super) mod new_table;
 

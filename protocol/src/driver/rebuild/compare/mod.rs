@@ -1,5 +1,5 @@
-//! Y-15: compares what the two tables contain. A chunk's proof shows that the selected rows have arrived, and only this comparison
-//! shows that these are all rows, and still the right ones.
+//! Compares the contents of the two tables of a rebuild. The checksums of the copy show only that the selected rows have arrived.
+//! This comparison shows that no row was missed, and that none has changed since. Rule Y-15.
 //!
 //! | tables | how they are compared | where |
 //! |---|---|---|

@@ -1,4 +1,5 @@
-//! Y-1, Y-9: a survey finds out how to copy the rows, and everything that refuses the rebuild. It only reads, so `plan` runs it too.
+//! Examines the tables, disks and writers of a rebuild, to decide how to copy the rows and to find every reason to refuse. It
+//! only reads, so the `plan` command runs it too. Rules Y-1 and Y-9.
 
 mod backfill;
 mod costs;

@@ -1,4 +1,5 @@
-//! N-8: DDL evidence through `system.zookeeper`, which costs a few dozen Keeper requests however long the queue is.
+//! Reads the results of ON CLUSTER statements from `system.zookeeper`. That costs a few dozen Keeper requests, however long the
+//! DDL queue is. Rule N-8.
 //!
 //! This source only ever answers with ordinary entries that it has just read. A missing or unusual entry, and any refusal, is
 //! left to `system.distributed_ddl_queue`.
