@@ -192,3 +192,14 @@ fn controllers_import_only_earlier_ones() {
     ];
     assert_order("src/controller", "crate::controller::", &order);
 }
+
+#[test]
+fn files_of_the_command_line_import_only_earlier_ones() {
+    let helpers = "failure called help printed colour output exit confirm text proxy access target named clusters installer \
+                   offenders password grant_statement request_grants workload rules words remote_plan display submit completion_args";
+    let commands = "run explain plan inspect adjudicate repair receipt grants doctor init placement publish history rebuild \
+                    approve status tables prune";
+    // `completion` reads the other commands from the parser.
+    let order = [helpers, commands, "parser completion"].join(" ");
+    assert_order("src/cli", "crate::cli::", &Vec::from_iter(order.split(' ')));
+}

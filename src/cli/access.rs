@@ -1,6 +1,7 @@
 //! Which API server is asked, and as whom: options as kubectl has them, before the command's name or behind it.
 
-use super::{Failure, proxy};
+use super::failure::Failure;
+use super::proxy;
 use clap::{Args, ValueHint};
 use http::header::{HeaderValue, USER_AGENT};
 use kube::config::{KubeConfigOptions, Kubeconfig, KubeconfigError};

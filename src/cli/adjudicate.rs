@@ -5,13 +5,15 @@
     reason = "this command builds its specs itself, with released decisions only"
 )]
 
+use super::exit::{block_on, could_not_tell, usage_error};
+use super::failure::Failure;
 use super::inspect::report::{self, Report};
-use super::inspect::{At, Cluster, Failure, Found, find, screen};
-use super::output::{Format, could_not_tell, for_people, put, screen as lines, tell};
+use super::inspect::{At, Cluster, Found, find, screen};
+use super::output::{Format, for_people, put, tell};
 use super::target::TableArgs;
-use super::{block_on, usage_error};
 use crate::api::{Decision, ExtendedVerdict, LocalClusterRef, PublicationVerdictSpec};
 use crate::cli::confirm;
+use crate::presentation::text::screen as lines;
 use clap::{Args as ClapArgs, ValueEnum};
 use kube::api::PostParams;
 use kube::{Api, Client, ResourceExt};

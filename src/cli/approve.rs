@@ -2,16 +2,18 @@
 //! reads only the publication's status, so it needs no Secret and no access to ClickHouse.
 
 use super::access::Access;
-use super::audit::AuditView;
+use super::display::set::SetView;
+use super::display::watch::{Followed, Shown};
+use super::exit::{block_on, could_not_tell};
+use super::failure::Failure;
 use super::named::{self, Named};
-use super::output::{Format, could_not_tell, for_people, put, screen, tell};
+use super::output::{Format, for_people, note, put, tell};
 use super::printed::shell_word;
-use super::status::set::SetView;
-use super::status::watch::{Followed, Shown};
 use super::target::has_ended;
-use super::{Failure, block_on};
 use crate::api::{ClusterPublication, PublicationApproval, PublicationApprovalSpec, PublicationRef};
 use crate::cli::confirm;
+use crate::presentation::audit::AuditView;
+use crate::presentation::text::screen;
 use clap::Args as ClapArgs;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use kube::api::PostParams;
@@ -67,7 +69,7 @@ pub(super) fn main(args: &Args) -> ExitCode {
     match block_on(approve(args)) {
         Ok(Ok(())) => ExitCode::SUCCESS,
         Ok(Err(why)) => {
-            super::submit::note(&format!("not approved: {why}"));
+            note(&format!("not approved: {why}"));
             ExitCode::FAILURE
         }
         Err(error) => could_not_tell(&error),

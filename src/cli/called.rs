@@ -1,8 +1,7 @@
 //! The name that the binary was called by: its own, or as a plugin of kubectl (`kubectl-publication` on PATH).
 
-use super::Cli;
-use clap::{Command, CommandFactory, FromArgMatches};
-use std::ffi::{OsStr, OsString};
+use clap::Command;
+use std::ffi::OsStr;
 use std::path::Path;
 use std::sync::OnceLock;
 
@@ -62,34 +61,12 @@ impl Called {
         }
     }
 
-    /// The command line under this name. `run` is for a pod: the plugin takes it, and does not offer it.
-    pub fn command(self) -> Command {
-        let command = Cli::command().name(self.file()).bin_name(self.name());
-        let command = match self {
-            Self::Operator => command,
-            Self::Plugin | Self::Completer => command.mut_subcommand("run", |run| run.hide(true)),
-        };
-        super::help::arranged(command, self)
-    }
-
-    /// Reads a command line.
-    ///
-    /// # Errors
-    /// What is wrong with it, or the text that was asked for (`--help`).
-    pub fn parse(self, words: impl IntoIterator<Item = OsString>) -> Result<Cli, clap::Error> {
-        let mut command = self.command();
-        let matches = command.try_get_matches_from_mut(words)?;
-        Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut command))
-    }
-
-    /// Commands of ours in a text, as whoever reads it would type them. Pages and remedies are written with the
-    /// operator's name; anything else that bears it (a Deployment, a label) stays.
-    pub fn worded(self, text: &str) -> String {
+    /// Puts this name before each command of `program` that the text mentions.
+    pub(super) fn renamed_in(self, text: &str, program: &Command) -> String {
         if self == Self::Operator {
             return text.to_owned();
         }
-        let known = self.command();
-        let known: Vec<&str> = known.get_subcommands().map(Command::get_name).collect();
+        let known: Vec<&str> = program.get_subcommands().map(Command::get_name).collect();
         let mut out = String::with_capacity(text.len());
         let mut rest = text;
         while let Some(at) = rest.find(OPERATOR) {

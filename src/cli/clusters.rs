@@ -1,7 +1,7 @@
 //! Finds the PublicationCluster if the command line names none. It never chooses among several.
 
+use super::failure::Stop;
 use super::named::{self, unless_unavailable};
-use super::submit::Stop;
 use super::target::Table;
 use crate::api::{AccessRule, PublicationCluster};
 use crate::cluster_access::labels;

@@ -1,23 +1,18 @@
 //! `completion SHELL` prints a script for the shell; `kubectl_complete-publication` answers kubectl's own completion.
 
+pub use super::completion_args::Args;
+
 use super::called::{self, Called};
+use super::exit::ended;
 use super::output::put;
-use clap::{Arg, Args as ClapArgs, Command, ValueHint};
+use clap::{Arg, Command, ValueHint};
 use clap_complete::Shell;
 use std::ffi::OsString;
 use std::process::ExitCode;
 
-/// Arguments of `completion`.
-#[derive(Debug, ClapArgs)]
-pub struct Args {
-    /// Shell to print the script for.
-    #[arg(value_enum)]
-    shell: Shell,
-}
-
 /// Prints the script.
 pub(super) fn main(args: &Args) -> ExitCode {
-    super::ended(put(&script(args.shell, called::now())).map(drop).map_err(Into::into), ExitCode::FAILURE)
+    ended(put(&script(args.shell, called::now())).map(drop).map_err(Into::into), ExitCode::FAILURE)
 }
 
 /// The script for a name of the program. For bash it is written for another name and then bound to this one: with a hyphen
@@ -33,7 +28,7 @@ pub fn script(shell: Shell, called: Called) -> String {
 /// Answers kubectl: lines of a value and what it is, and then whether files come into question.
 pub(super) fn answer(words: &[OsString]) -> ExitCode {
     let words: Vec<String> = words.iter().map(|word| word.to_string_lossy().into_owned()).collect();
-    super::ended(put(&candidates(&words)).map(drop).map_err(Into::into), ExitCode::FAILURE)
+    ended(put(&candidates(&words)).map(drop).map_err(Into::into), ExitCode::FAILURE)
 }
 
 /// What may stand for the last word, as kubectl (cobra) reads it.

@@ -1,10 +1,11 @@
 //! `publication-operator explain WORD`: the page of an error code, or the line of a rule, of a cause or of a reason,
 //! offline.
 
-use super::called;
-use super::output::{COULD_NOT_TELL, Format, columns, tell};
-use super::pages::{self, closest, meaning, page};
-use super::{rules, words};
+use super::exit::{COULD_NOT_TELL, USAGE, ended};
+use super::output::{Format, tell};
+use super::{printed, rules, words};
+use crate::presentation::pages::{self, closest, meaning, page};
+use crate::presentation::text::columns;
 use clap::Args as ClapArgs;
 use publication_protocol::code::ErrorCode;
 use serde::Serialize;
@@ -40,11 +41,11 @@ pub(super) fn main(args: &Args) -> ExitCode {
         None => tell(&list(), args.output, |topics| table(topics)),
         Some(Ok(topic)) => tell(&topic, args.output, shown),
         Some(Err(error)) => {
-            eprintln!("error: {}", called::now().worded(&error));
-            return ExitCode::from(super::USAGE);
+            eprintln!("error: {}", printed::as_called(&error));
+            return ExitCode::from(USAGE);
         }
     };
-    super::ended(told, ExitCode::from(COULD_NOT_TELL))
+    ended(told, ExitCode::from(COULD_NOT_TELL))
 }
 
 /// The page of a code, or the line of a rule or of a word.

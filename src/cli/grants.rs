@@ -1,13 +1,18 @@
 //! `publication-operator grants`: the statements that give the operator's user what admission checks, for the platform
 //! to run on every member. Reads the PublicationCluster and its Secret's user name; ClickHouse is not asked.
 
-use super::inspect::{At, Failure};
-use super::output::{Format, could_not_tell, put, render, wrapped};
+pub use super::grant_statement::{Reason, Statement};
+
+use super::exit::{block_on, could_not_tell};
+use super::failure::Failure;
+use super::grant_statement::NO_PREFIXES;
+use super::inspect::At;
+use super::output::{Format, put, render};
 use super::request_grants;
 use crate::api::{ExtendedCluster, PublicationCluster};
-use crate::cli::block_on;
 use crate::cluster_access::credentials::{check_user_as_caller, user_as_caller};
 use crate::cluster_access::{no_cluster, scope, scopes};
+use crate::presentation::text::wrapped;
 use clap::Args as ClapArgs;
 use kube::{Api, Client};
 use publication_protocol::facade::FACADE_TABLE;
@@ -53,31 +58,6 @@ pub struct Args {
     output: Format,
 }
 
-/// A right, and what it is for.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct Reason {
-    /// As ClickHouse spells it.
-    pub right: &'static str,
-    /// The rule that needs it.
-    pub rule: &'static str,
-    /// What it is for.
-    pub why: &'static str,
-}
-
-/// One statement.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct Statement {
-    /// Its text, without a semicolon.
-    pub sql: String,
-    /// What it gives.
-    pub rights: Vec<Reason>,
-    /// Where it does not run.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub note: Option<&'static str>,
-}
-
 /// All of them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -103,7 +83,6 @@ const NOT_ALWAYS_NEEDED: [(&str, Rule, &str); 2] = [
         "without it newer servers, such as 26.11, hide the definitions of views and tables that may use the target",
     ),
 ];
-pub(super) const NO_PREFIXES: &str = "ClickHouse 24.8 does not support grants on a prefix. On 24.8, run this statement for each database by name.";
 
 /// From the object alone.
 pub fn report(name: String, object: &PublicationCluster, user: String) -> Report {

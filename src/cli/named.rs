@@ -1,9 +1,9 @@
 //! Finds the objects that a command line names, by their own name or by that of their table.
 
-use super::Failure;
+use super::failure::Failure;
 use super::target::{self, Table};
 use crate::api::{ClusterPublication, ExtendedPublication, ExtendedSet, TableRebuild};
-pub(super) use crate::planner::screen::is_partial;
+use crate::planner::screen::is_partial;
 use clap::ArgMatches;
 use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt};

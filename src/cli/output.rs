@@ -1,13 +1,12 @@
 //! What commands print: for people, or for programs.
 
+use super::colour;
+use super::failure::Failure;
 use super::printed::as_typed;
-use super::{Failure, colour};
 use clap::ValueEnum;
 use serde::Serialize;
 use std::io::{ErrorKind, Write};
-use std::process::ExitCode;
 
-pub(super) use crate::presentation::text::{causes, size};
 pub use crate::presentation::text::{columns, screen, wrapped};
 
 /// Lets a terminal show the next text in place of its last line.
@@ -41,15 +40,6 @@ pub fn render<T: Serialize>(
     })
 }
 
-/// Exit code when nothing can be said.
-pub(super) const COULD_NOT_TELL: u8 = 3;
-
-/// The end of a command that cannot answer.
-pub(super) fn could_not_tell(error: &Failure) -> ExitCode {
-    eprintln!("error: {}", as_typed(&causes(error.as_ref())));
-    ExitCode::from(COULD_NOT_TELL)
-}
-
 /// Prints an answer.
 pub(super) fn tell<T: Serialize>(
     answer: &T,
@@ -75,4 +65,9 @@ pub(super) fn put(text: &str) -> std::io::Result<bool> {
         Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(false),
         Err(error) => Err(error),
     }
+}
+
+/// A line on standard error. A closed stream must not stop a cleanup.
+pub(super) fn note(text: &str) {
+    let _ = std::io::stderr().write_all(screen(&as_typed(text)).as_bytes());
 }

@@ -4,8 +4,8 @@
 //! cannot know these options. So they are added here, just before a text is shown.
 
 use super::called::{self, OPERATOR, PLUGIN};
-use super::{Cli, help};
-use clap::{ArgMatches, CommandFactory};
+use super::help;
+use clap::{ArgMatches, Command};
 use std::sync::OnceLock;
 
 const KUBECTL: &str = "kubectl";
@@ -18,6 +18,8 @@ static TYPED: OnceLock<Typed> = OnceLock::new();
 /// The options of this process that say where a command acts.
 #[derive(Debug, Default)]
 struct Typed {
+    /// It tells which commands exist, and which options each of them takes.
+    program: Command,
     kubeconfig: Option<String>,
     context: Option<String>,
     /// It has its namespace if the command line gave one.
@@ -34,14 +36,20 @@ struct Addition<'a> {
     before: &'a str,
 }
 
-/// Call it once, at the start of the process.
-pub(super) fn remember(line: &ArgMatches) {
-    let _ = TYPED.set(Typed::of(line));
+/// Call it once, at the start of the process. `program` must not have parsed anything, because clap then gives the global
+/// options to every command.
+pub(super) fn remember(program: Command, line: &ArgMatches) {
+    let _ = TYPED.set(Typed::of(program, line));
 }
 
 /// The text with each command in it as this person has to type it.
 pub(super) fn as_typed(text: &str) -> String {
-    TYPED.get_or_init(Typed::default).added_to(&called::now().worded(text))
+    TYPED.get_or_init(Typed::default).added_to(&as_called(text))
+}
+
+/// The text with each command in it under the name that this process was called by. It adds no options.
+pub(super) fn as_called(text: &str) -> String {
+    called::now().renamed_in(text, &TYPED.get_or_init(Typed::default).program)
 }
 
 /// The text as one word of a shell.
@@ -53,8 +61,8 @@ pub(super) fn shell_word(text: &str) -> String {
 }
 
 impl Typed {
-    fn of(line: &ArgMatches) -> Self {
-        let Some((command, given)) = line.subcommand() else { return Self::default() };
+    fn of(program: Command, line: &ArgMatches) -> Self {
+        let Some((command, given)) = line.subcommand() else { return Self { program, ..Self::default() } };
         let value = |option: &str| {
             let value = given.try_get_raw(option).ok()??.next()?;
             (!value.is_empty()).then(|| value.to_string_lossy().into_owned())
@@ -65,6 +73,7 @@ impl Typed {
             _ => cluster,
         });
         Self {
+            program,
             kubeconfig: value("kubeconfig"),
             context: value("context"),
             cluster,
@@ -104,8 +113,7 @@ impl Typed {
         if text.strip_prefix(KUBECTL) == Some(after_program) {
             return KUBECTL_WORDS.contains(&name).then_some(additions);
         }
-        let program = Cli::command();
-        let command = program.find_subcommand(name)?;
+        let command = self.program.find_subcommand(name)?;
         let takes = |option: &str| command.get_arguments().any(|it| it.get_id() == option);
         if help::FOR_AUTHORS.contains(&name) {
             additions.push(addition("-n", &self.namespace, after_program));
@@ -126,9 +134,12 @@ fn next_word(text: &str) -> Option<(&str, &str)> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cli::parser::Cli;
+    use clap::CommandFactory;
 
     fn printed_by(line: &[&str], text: &str) -> String {
-        Typed::of(&Cli::command().get_matches_from([&[OPERATOR], line].concat())).added_to(text)
+        Typed::of(Cli::command(), &Cli::command().get_matches_from([&[OPERATOR], line].concat()))
+            .added_to(text)
     }
 
     #[test]

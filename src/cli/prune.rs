@@ -1,17 +1,18 @@
 //! `prune`: has the operator list leftover candidates, asks for confirmation, and has it drop exactly those.
 
 use super::access::Access;
-use super::output::size;
-use super::output::{Format, columns, could_not_tell, tell};
+use super::exit::{block_on, could_not_tell, usage_error};
+use super::failure::Failure;
+use super::output::{Format, tell};
 use super::submit::{cluster, duration};
 use super::tables::age;
 use super::target::{reference, split};
-use super::{Failure, block_on, clusters, usage_error};
+use super::{clusters, confirm};
 use crate::api::{
     ClusterRef, PinnedTable, PruneState, PrunedTable, PublicationPrune, PublicationPruneSpec,
     PublicationPruneStatus,
 };
-use crate::cli::confirm;
+use crate::presentation::text::{columns, screen, size};
 use kube::Api;
 use kube::api::{DeleteParams, PostParams};
 use serde::Serialize;
@@ -142,7 +143,7 @@ async fn ask(
     }
     let status = answer?;
     match &status.error {
-        Some(why) => Err(super::output::screen(why).trim_end().into()),
+        Some(why) => Err(screen(why).trim_end().into()),
         None => Ok(status),
     }
 }

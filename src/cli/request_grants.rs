@@ -1,6 +1,6 @@
 //! The grants for one `sqlRequests` entry: the operator's on the request table, and a role for its authors.
 
-use super::grants::{NO_PREFIXES, Reason, Statement};
+use super::grant_statement::{NO_PREFIXES, Reason, Statement};
 use crate::api::{AccessRule, ExtendedCluster};
 use crate::clickhouse::sql;
 use crate::cluster_access::scope;

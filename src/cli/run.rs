@@ -1,7 +1,8 @@
 //! `run`: the operator itself.
 
 use super::access::Access;
-use super::{Failure, USAGE};
+use super::exit::USAGE;
+use super::failure::Failure;
 use crate::controller::{Settings, run};
 use crate::kubernetes::leader::Candidacy;
 use crate::kubernetes::scope::{Scope, namespace};

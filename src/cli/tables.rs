@@ -1,11 +1,14 @@
 //! `tables`: one row for each target, from the publications and sets in Kubernetes, and one for its last rebuild. ClickHouse is not asked.
 
 use super::access::Access;
-use super::output::{Format, columns, could_not_tell, tell};
+use super::exit::{block_on, could_not_tell};
+use super::failure::Failure;
+use super::output::{Format, tell};
 use super::target::{self, Table};
-use super::{Failure, block_on, named, rebuild};
+use super::{named, rebuild};
 use crate::api::{ExtendedPublication, Outcome, RebuildPhase, TableRebuild};
 use crate::environment::kube_now;
+use crate::presentation::text::columns;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
 use publication_protocol::unstable::FindingCause;

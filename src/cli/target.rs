@@ -1,10 +1,10 @@
 //! Resolves the name of a table, and tells what its publications say about it. Nothing here asks a server.
 
-use super::named::is_partial;
-use super::submit::Stop;
+use super::failure::Stop;
 use crate::api::{
     ClusterPublication, ClusterPublicationStatus, ClusterRef, ExtendedPublication, Outcome, TableRebuild,
 };
+use crate::planner::screen::is_partial;
 use kube::ResourceExt;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};

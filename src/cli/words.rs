@@ -1,6 +1,6 @@
 //! docs/reference/status.md and the causes of docs/operations/troubleshooting.md, inside the binary: what a status says and is no error code.
 
-use super::pages::{find as code, plain};
+use crate::presentation::pages::{find as code, plain};
 use publication_protocol::code::ErrorCode;
 
 const PAGES: [&str; 2] = [

@@ -1,6 +1,6 @@
 //! Y-17: the statements that set up `holdWriters`, for `grants` and `init`. None of them replaces anything.
 
-use super::grants::{Reason, Statement};
+use super::grant_statement::{Reason, Statement};
 use crate::api::ExtendedCluster;
 use publication_protocol::quoting::identifier;
 use publication_protocol::rule::Rule;

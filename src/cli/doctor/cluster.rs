@@ -2,7 +2,7 @@
 
 use super::judge::{Told, plain};
 use crate::api::{ConditionType, PublicationCluster, is_true};
-use crate::cli::note::{Level, Note};
+use crate::presentation::note::{Level, Note};
 
 /// Repeated requests defeat the protocol, and no catalog shows who repeats them.
 const NO_PROXY: &str = "Make sure that nothing between the operator and ClickHouse retries requests: no mesh sidecar on the \

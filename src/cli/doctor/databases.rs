@@ -2,9 +2,9 @@
 
 use super::judge::{named, plain};
 use crate::api::PublicationCluster;
-use crate::cli::note::{Level, Note};
 use crate::clickhouse::MemberCatalog;
 use crate::cluster_access::scopes;
+use crate::presentation::note::{Level, Note};
 use publication_protocol::database::{DatabaseAsk, LogEntries};
 use publication_protocol::inventory::Inventory;
 use publication_protocol::ports::Catalog;

@@ -1,9 +1,9 @@
 //! Whether the servers show the operator's user the definitions of other databases. Only newer ones need a grant for that.
 
 use super::judge::{named, plain};
-use crate::cli::note::{Level, Note};
 use crate::clickhouse::Connection;
 use crate::clickhouse::catalog::checkup::empty_definitions;
+use crate::presentation::note::{Level, Note};
 use publication_protocol::rule::Rule;
 use publication_protocol::unstable::hidden_definitions;
 

@@ -1,8 +1,8 @@
 //! N-8: which source the operator's probe chooses for DDL evidence.
 
 use super::judge::plain;
-use crate::cli::note::{Level, Note};
 use crate::clickhouse::{Connection, KeeperQueue, Unproven};
+use crate::presentation::note::{Level, Note};
 use publication_protocol::ports::ReadFailure;
 use publication_protocol::rule::Rule;
 

@@ -1,13 +1,14 @@
 //! `doctor --print-fix`, the SQL that gives each server the user, databases and tables that it lacks. It runs nothing.
 
 use crate::api::ExtendedCluster;
+use crate::cli::failure::Failure;
 use crate::cli::grants;
-use crate::cli::init::create_user;
-use crate::cli::inspect::{At, Cluster, Failure};
-use crate::cli::output::wrapped;
+use crate::cli::inspect::{At, Cluster};
+use crate::cli::password::create_user;
 use crate::clickhouse::catalog::survey::Surveyor;
 use crate::clickhouse::{Connection, MemberCatalog, records, sql};
 use crate::cluster_access::credentials::login_as_caller;
+use crate::presentation::text::wrapped;
 use publication_protocol::admission::{read_failure, read_failures};
 use publication_protocol::finding::Finding;
 use publication_protocol::identity::ServerUuid;

@@ -4,8 +4,6 @@ use super::judge::{Seen, named, plain, unreadable};
 use super::{databases, definitions, evidence, requests, selftest, settings, tables, workload};
 use crate::api::{ExtendedCluster, PublicationCluster};
 use crate::cli::inspect::At;
-use crate::cli::note::{Level, Note};
-use crate::cli::output::causes;
 use crate::clickhouse::catalog::checkup::checkup;
 use crate::clickhouse::catalog::probe::probe;
 use crate::clickhouse::{Authority, Connection, DistributedDdl, MemberCatalog};
@@ -15,6 +13,8 @@ use crate::cluster_access::examination::{
 };
 use crate::cluster_access::no_cluster;
 use crate::environment::now;
+use crate::presentation::note::{Level, Note};
+use crate::presentation::text::causes;
 use kube::{Api, Client};
 use publication_protocol::activity::{ActivityAnswer, ddl_forbidden};
 use publication_protocol::admission::read_failure;

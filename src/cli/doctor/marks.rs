@@ -2,10 +2,10 @@
 
 use super::judge::plain;
 use crate::api::PublicationCluster;
-use crate::cli::note::{Level, Note};
 use crate::clickhouse::rebuild::Servers;
 use crate::clickhouse::{Authority, Connection};
 use crate::controller::last_paused;
+use crate::presentation::note::{Level, Note};
 use publication_protocol::identity::{CANDIDATE_INFIX, RETIRED_INFIX};
 use publication_protocol::quoting::identifier;
 use publication_protocol::rule::Rule;

@@ -1,4 +1,4 @@
-//! `publication-operator doctor`: a PublicationCluster, rule by rule. Reads only, unless a self-test is asked for.
+//! The `doctor` command runs the operator's checks on a PublicationCluster. It only reads, unless it is asked for a self-test.
 
 mod cluster;
 mod databases;
@@ -17,9 +17,10 @@ mod settings;
 mod tables;
 mod workload;
 
-use super::inspect::{At, Failure};
-use super::output::{Format, could_not_tell, put, tell};
-use crate::cli::block_on;
+use super::exit::{block_on, could_not_tell};
+use super::failure::Failure;
+use super::inspect::At;
+use super::output::{Format, put, tell};
 use clap::Args as ClapArgs;
 use std::process::ExitCode;
 

@@ -1,6 +1,6 @@
 //! The report of `doctor`: its shape, as programs read it.
 
-use crate::cli::note::{Level, Note};
+use crate::presentation::note::{Level, Note};
 use serde::Serialize;
 
 /// What it comes to.

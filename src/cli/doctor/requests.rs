@@ -2,12 +2,12 @@
 
 use super::judge::{Seen, named, plain};
 use crate::api::{AccessRule, ExtendedCluster, REQUESTS_BLOCKED};
-use crate::cli::note::{Level, Note};
 use crate::cli::request_grants::{OPERATOR, entries};
 use crate::clickhouse::Connection;
 use crate::clickhouse::catalog::checkup::keeper_paths;
 use crate::clickhouse::sql::requests::PATH_PREFIX;
 use crate::cluster_access::examination::member_of;
+use crate::presentation::note::{Level, Note};
 use futures::future::join_all;
 use k8s_openapi::api::core::v1::Namespace;
 use kube::{Api, Client, ResourceExt};

@@ -1,9 +1,9 @@
 //! The report for people.
 
 use super::report::{MemberView, Report, Step, Verdict};
-use crate::cli::label::shown;
-use crate::cli::note::{Level, Note};
-use crate::cli::output::{columns, wrapped};
+use crate::presentation::label::shown;
+use crate::presentation::note::{Level, Note};
+use crate::presentation::text::{columns, wrapped};
 
 const WIDTH: usize = 110;
 const SHOWN: usize = 8;

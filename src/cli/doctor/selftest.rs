@@ -4,11 +4,11 @@
 
 use super::judge::plain;
 use super::report::Step;
-use crate::cli::note::{Level, Note};
 use crate::clickhouse::scratch::{Each, ScratchTables};
 use crate::clickhouse::sql::{Scratch, ScratchStep};
 use crate::clickhouse::{BootstrapOutcome, Connection, DistributedDdl};
 use crate::environment::System;
+use crate::presentation::note::{Level, Note};
 use publication_protocol::authority::{Mutation, MutationOutcome, Predicate};
 use publication_protocol::canonical::{Canonical, Digest};
 use publication_protocol::identity::{Action, CorrelationToken};

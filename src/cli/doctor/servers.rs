@@ -2,8 +2,6 @@
 
 use super::judge::{Seen, Told, named, plain};
 use crate::api::PublicationCluster;
-use crate::cli::label::Label;
-use crate::cli::note::{Level, Note};
 use crate::clickhouse::catalog::checkup::Checkup;
 use crate::clickhouse::catalog::probe::ServerProbe;
 use crate::cluster_access::examination::{
@@ -12,6 +10,8 @@ use crate::cluster_access::examination::{
 };
 use crate::cluster_access::scopes;
 use crate::cluster_access::status::stage;
+use crate::presentation::label::Label;
+use crate::presentation::note::{Level, Note};
 use publication_protocol::admission::read_failure;
 use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::bootstrap::Stage;

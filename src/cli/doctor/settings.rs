@@ -3,9 +3,9 @@
 use super::judge::{Seen, named, plain};
 use crate::api::ExtendedCluster;
 use crate::cli::installer::Installer;
-use crate::cli::note::{Level, Note};
 use crate::clickhouse::Connection;
 use crate::clickhouse::catalog::survey::Surveyor;
+use crate::presentation::note::{Level, Note};
 use publication_protocol::code::ErrorCode;
 use publication_protocol::rule::Rule;
 use publication_protocol::unstable::server_error::BAD_ARGUMENTS;

@@ -2,9 +2,9 @@
 
 use super::judge::plain;
 use crate::api::PublicationCluster;
-use crate::cli::note::{Level, Note};
 use crate::clickhouse::catalog::checkup::replicas;
 use crate::clickhouse::{Connection, records};
+use crate::presentation::note::{Level, Note};
 use publication_protocol::inventory::Inventory;
 use publication_protocol::rule::Rule;
 use std::collections::{BTreeMap, BTreeSet};

@@ -2,10 +2,10 @@
 
 use super::judge::{named, plain};
 use crate::api::ExtendedCluster;
-use crate::cli::note::{Level, Note};
 use crate::clickhouse::Connection;
 use crate::clickhouse::workload::schedulers;
 use crate::cluster_access::credentials::{Asker, connect_rebuild_user};
+use crate::presentation::note::{Level, Note};
 use kube::Client;
 use publication_protocol::rule::Rule;
 use publication_protocol::unstable::rebuild::{Scheduler, Workload};

@@ -1,4 +1,4 @@
-//! `history TARGET` lists the tables that a target retains, and `rollback TARGET` restores one of them.
+//! The `history` command lists the old tables that a target retains, and `rollback` restores one of them.
 
 mod gather;
 mod report;
@@ -7,8 +7,10 @@ mod set;
 mod unreachable;
 
 use super::access::Access;
+use super::exit;
+use super::failure::Stop;
 use super::output::{Format, tell};
-use super::submit::{self, Stop};
+use super::submit;
 use crate::api::ClusterRef;
 use clap::Args as ClapArgs;
 use std::process::ExitCode;
@@ -46,7 +48,7 @@ pub(super) struct Args {
 }
 
 pub(super) fn main(Args { which }: &Args) -> ExitCode {
-    submit::run(async {
+    exit::run(async {
         let history = gather::history(which).await?;
         tell(&history, which.output, report::table).map_err(Stop::from)?;
         Ok(0)

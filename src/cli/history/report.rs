@@ -2,9 +2,10 @@
 
 use crate::api::{ClusterPublicationStatus, ExtendedPublication, Phase, RetainedStatus};
 use crate::cli::named;
-use crate::cli::output::columns;
 use crate::cli::printed::shell_word;
 use crate::cli::target::{Table, published, rows, uuid};
+use crate::planner::screen::is_partial;
+use crate::presentation::text::columns;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
 use publication_protocol::admission::partitions;
@@ -96,7 +97,7 @@ pub(super) fn partitions_replaced_since(
 ) -> Option<String> {
     let later = published(objects).into_iter().skip_while(|(_, its)| its.operation_id != status.operation_id);
     let mut partial =
-        later.skip(1).filter(|(object, _)| named::is_partial(&object.spec.candidate, &object.spec.target));
+        later.skip(1).filter(|(object, _)| is_partial(&object.spec.candidate, &object.spec.target));
     partial.next().map(|(object, _)| named::shown(object))
 }
 

@@ -3,10 +3,13 @@
 use super::unreachable::Verdicts;
 use super::{Which, gather};
 use crate::api::{ClusterPublication, Restore, Retain};
+use crate::cli::exit::{self, REFUSED};
+use crate::cli::failure::Stop;
 use crate::cli::named;
+use crate::cli::output::note;
 use crate::cli::printed::shell_word;
 use crate::cli::publish::{Connection, Place, adjust};
-use crate::cli::submit::{self, Options, Rows, Spec, Stop, Submission, duration, note};
+use crate::cli::submit::{Options, Rows, Spec, Submission, duration};
 use crate::cli::target::Table;
 use crate::cluster_access::rebuild::variant;
 use crate::loader::{Adjustment, Reversal, Session, Target};
@@ -63,7 +66,7 @@ fn operation(text: &str) -> Result<String, String> {
 }
 
 pub(in crate::cli) fn main(args: &Args) -> ExitCode {
-    submit::run(async {
+    exit::run(async {
         let which = &args.which;
         if let Some(set) = named::set_name(&which.target).filter(|_| which.database.is_none()) {
             if args.allow_unreachable {
@@ -140,7 +143,7 @@ async fn with_distributed_tables(
     let ended = async { submission.follow(&submission.create(spec, &[]).await?).await }.await;
     match ended {
         Ok(0) => adjust(&session, &live, &if_restored).await?,
-        Ok(submit::REFUSED) | Err(Stop::Refused(_)) => adjust(&session, &live, &if_refused).await?,
+        Ok(REFUSED) | Err(Stop::Refused(_)) => adjust(&session, &live, &if_refused).await?,
         _ => if_restored
             .iter()
             .for_each(|it| note(&format!("When the rollback has succeeded, run {}", it.sql))),
@@ -157,7 +160,7 @@ async fn resume_with_distributed_tables(
 ) -> Result<u8, Stop> {
     let session = args.connection.session_for("--evolve alters tables")?;
     let code = submission.follow(earlier).await?;
-    if matches!(code, 0 | submit::REFUSED) {
+    if matches!(code, 0 | REFUSED) {
         let live = read(args, submission, &session, table, &table.target).await?;
         adjust(&session, &live, &Adjustment::new_columns(&session, &live).await?).await?;
     }

@@ -3,8 +3,10 @@
 use super::report::History;
 use super::rollback::{Args, restore, rollback_of};
 use crate::api::{ExtendedPublication, ExtendedSet, Outcome, Phase, Retain};
+use crate::cli::failure::Stop;
 use crate::cli::named;
-use crate::cli::submit::{Spec, Stop, Submission, note};
+use crate::cli::output::note;
+use crate::cli::submit::{Spec, Submission};
 use crate::cli::target::{Table, qualified};
 use crate::environment::kube_now;
 use kube::{Api, ResourceExt};

@@ -4,7 +4,10 @@ use crate::api::{
     AddedDecision, ClusterPublication, Decision, ExtendedVerdict, LocalClusterRef, Outcome, Phase,
     PublicationVerdictSpec,
 };
-use crate::cli::submit::{BLOCKED, Stop, Submission, note};
+use crate::cli::exit::BLOCKED;
+use crate::cli::failure::Stop;
+use crate::cli::output::note;
+use crate::cli::submit::Submission;
 use crate::cli::target::Table;
 use kube::api::PostParams;
 use kube::{Api, ResourceExt};

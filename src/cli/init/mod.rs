@@ -1,5 +1,5 @@
-//! `publication-operator init`: reads a ClickHouse cluster and prints what the operator needs for it. Without `--apply` it
-//! asks no API server and writes nothing.
+//! The `init` command reads a ClickHouse cluster and prints what the operator needs for it. Without `--apply` it asks no API
+//! server and writes nothing.
 
 mod apply;
 mod choice;
@@ -8,11 +8,10 @@ mod members;
 mod render;
 mod setup;
 
-pub(super) use render::create_user;
-
 use super::access::Access;
-use super::output::{could_not_tell, put};
-use super::{Failure, USAGE, block_on};
+use super::exit::{USAGE, block_on, could_not_tell};
+use super::failure::Failure;
+use super::output::put;
 use clap::{Args as ClapArgs, ValueHint};
 use login::{Address, Login, password};
 use publication_protocol::facade::FACADE_TABLE;

@@ -3,14 +3,12 @@
 use super::Account;
 use super::choice::size;
 use super::setup::Setup;
-use crate::cli::output::{screen, wrapped};
+use crate::cli::password::create_user;
 use crate::cli::printed::as_typed;
 use crate::cli::{grants, request_grants};
-use crate::environment::System;
-use publication_protocol::ports::Environment;
-use publication_protocol::quoting::{identifier, literal};
+use crate::presentation::text::{screen, wrapped};
+use publication_protocol::quoting::identifier;
 use publication_protocol::sqltext::TableName;
-use sha2::{Digest, Sha256};
 
 const WIDTH: usize = 110;
 
@@ -141,25 +139,6 @@ fn commands(setup: &Setup<'_>) -> Vec<String> {
     commands
 }
 
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat()
-}
-
-/// 256 random bits, for a password or a salt.
-pub(super) fn random_text() -> String {
-    hex(&System.random().0)
-}
-
-/// It has a salted hash of the password, because the DDL queue keeps the text of an ON CLUSTER statement.
-pub(in crate::cli) fn create_user(user: &str, on_cluster: &str, password: Option<&str>) -> String {
-    let (hash, salt) = password.map_or(("<hash>".to_owned(), "<salt>".to_owned()), |password| {
-        let salt = random_text();
-        (hex(&Sha256::digest(format!("{password}{salt}"))), salt)
-    });
-    let (user, hash, salt) = (identifier(user), literal(&hash), literal(&salt));
-    format!("CREATE USER IF NOT EXISTS {user}{on_cluster} IDENTIFIED WITH sha256_hash BY {hash} SALT {salt}")
-}
-
 /// The script.
 pub(super) fn sql(setup: &Setup<'_>, passwords: &[String]) -> String {
     let statements = statements(setup, passwords);
@@ -210,7 +189,7 @@ pub(super) fn all_grants(setup: &Setup<'_>) -> Vec<grants::Statement> {
 
 /// Each note as a paragraph, with this mark before every line.
 pub(super) fn notes(mark: &str, setup: &Setup<'_>) -> String {
-    let note = |(level, text): &(crate::cli::note::Level, String)| {
+    let note = |(level, text): &(crate::presentation::note::Level, String)| {
         format!("{}{}\n", comment(mark, &format!("{}: {text}", level.word())), mark.trim_end())
     };
     setup.notes.iter().map(note).collect()

@@ -1,8 +1,9 @@
 //! Reads with the caller's rights: the PublicationCluster, its Secret, then the ports of a verdict. No port is asked to
 //! write.
 
-use super::{At, Failure};
+use super::At;
 use crate::api::ExtendedCluster;
+use crate::cli::failure::Failure;
 use crate::clickhouse::{Authority, Connection, DistributedDdl, MemberCatalog, MemberProcesses, records};
 use crate::cluster_access::credentials::{connect_as_caller, deadlines};
 use crate::cluster_access::no_cluster;

@@ -1,4 +1,5 @@
-//! `publication-operator inspect`: one slot with everything that a verdict would rest on. Reads only.
+//! The `inspect` command shows a table's Keeper record, its replicas and its DDL queue entries, which are the evidence for a
+//! PublicationVerdict. It only reads.
 
 mod gather;
 pub mod report;
@@ -9,9 +10,11 @@ pub use gather::Found;
 pub(super) use gather::{Cluster, find};
 
 use super::access::{Access, stated};
-use super::output::{Format, could_not_tell, tell};
+use super::clusters;
+use super::exit::{block_on, could_not_tell, usage_error};
+use super::failure::Failure;
+use super::output::{Format, tell};
 use super::target::TableArgs;
-use super::{block_on, clusters, usage_error};
 use clap::{Arg, Args as ClapArgs};
 use report::Report;
 use std::process::ExitCode;
@@ -72,9 +75,6 @@ pub struct Args {
     #[arg(short, long, value_enum, default_value_t)]
     output: Format,
 }
-
-/// Why nothing can be said.
-pub(super) type Failure = Box<dyn std::error::Error>;
 
 /// Prints the report.
 pub(super) fn main(args: &Args) -> ExitCode {

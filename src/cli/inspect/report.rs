@@ -2,7 +2,7 @@
 
 use super::Found;
 use super::unknown::{WithoutSlot, bearers};
-use crate::cli::label::Label;
+use crate::presentation::label::Label;
 use publication_protocol::generation::{NotAGeneration, TableFact};
 use publication_protocol::ports::MemberAnswer;
 use publication_protocol::queue::{HostResult, QueueView};

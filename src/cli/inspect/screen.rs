@@ -2,8 +2,8 @@
 
 use super::report::{Report, Slot};
 use super::unknown::WithoutSlot;
-use crate::cli::label::shown;
-use crate::cli::output::columns;
+use crate::presentation::label::shown;
+use crate::presentation::text::columns;
 use std::fmt::Write;
 
 /// The whole screen.

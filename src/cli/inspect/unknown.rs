@@ -1,6 +1,6 @@
 //! A name without a slot: whether it is anything at all, or was mistyped.
 
-use crate::cli::label::Label;
+use crate::presentation::label::Label;
 use publication_protocol::generation::{NotAGeneration, TableFact};
 use publication_protocol::inventory::row_name;
 use publication_protocol::ports::{MemberAnswer, MembersAnswer};

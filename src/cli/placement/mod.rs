@@ -1,9 +1,9 @@
-//! The commands for a TablePlacement: `reclaim`, and what `status` says of one.
+//! These files serve a TablePlacement: the `reclaim` command drops its surplus copies, and `status` shows its progress.
 
 pub(super) mod reclaim;
 pub(super) mod status;
 
-use super::Failure;
+use super::failure::Failure;
 use super::named::{may_be_a_table, odd_character};
 use crate::api::TablePlacement;
 use kube::api::ListParams;

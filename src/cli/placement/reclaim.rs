@@ -5,9 +5,11 @@ use super::{find, until};
 use crate::api::{ConditionType, RECLAIM_ANNOTATION, TablePlacement};
 use crate::cli::access::Access;
 use crate::cli::confirm;
-use crate::cli::output::{Format, could_not_tell, for_people, screen, tell};
+use crate::cli::exit::{block_on, could_not_tell};
+use crate::cli::failure::Failure;
+use crate::cli::output::{Format, for_people, note, tell};
 use crate::cli::submit::duration;
-use crate::cli::{Failure, block_on};
+use crate::presentation::text::screen;
 use kube::api::{Patch, PatchParams};
 use kube::{Api, ResourceExt};
 use serde_json::json;
@@ -50,7 +52,7 @@ pub(in crate::cli) fn main(args: &Args) -> ExitCode {
         Ok(Err(Left::NotFinished(why))) => (format!("not finished: {why}"), 2),
         Err(error) => return could_not_tell(&error),
     };
-    crate::cli::submit::note(&why);
+    note(&why);
     ExitCode::from(code)
 }
 

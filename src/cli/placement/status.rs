@@ -2,10 +2,11 @@
 
 use super::{get, named, until};
 use crate::api::{ConditionType, TablePlacement, TablePlacementStatus, is_true};
-use crate::cli::Failure;
-use crate::cli::output::{Format, columns, put, tell, wrapped};
-use crate::cli::pages::{find, remedy};
+use crate::cli::failure::Failure;
+use crate::cli::output::{Format, put, tell};
 use crate::planner::placement::replicas;
+use crate::presentation::pages::{find, remedy};
+use crate::presentation::text::{columns, wrapped};
 use kube::{Api, ResourceExt};
 use serde::Serialize;
 

@@ -5,7 +5,9 @@
 
 use super::{Args, file, platform, progress, table};
 use crate::api::{COPIED_FROM_ANNOTATION, ChangeStatus, ClusterPublication, TABLE_ROWS_ANNOTATION};
-use crate::cli::submit::{Rows, Spec, Stop, Submission, note};
+use crate::cli::failure::Stop;
+use crate::cli::output::note;
+use crate::cli::submit::{Rows, Spec, Submission};
 use crate::loader::{
     Adjustment, Candidate, Content, ELSEWHERE, Error, Query, Route, Session, Sources, Target, check_values,
 };

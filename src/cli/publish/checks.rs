@@ -1,6 +1,6 @@
 //! The options that become `spec.checks`.
 
-use crate::cli::submit::Stop;
+use crate::cli::failure::Stop;
 use clap::{Args, ValueHint};
 use serde_json::{Value, json};
 use std::path::PathBuf;

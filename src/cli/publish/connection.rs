@@ -1,6 +1,6 @@
 //! How a command reaches ClickHouse as the author. The password is never an argument, which other users could see.
 
-use crate::cli::submit::Stop;
+use crate::cli::failure::Stop;
 use crate::loader::{Login, Session};
 use clap::{Arg, Args, ValueHint};
 use std::path::{Path, PathBuf};

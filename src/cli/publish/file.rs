@@ -1,7 +1,8 @@
 //! The options of `publish` that say how a file is written.
 
 use super::terms::Terms;
-use crate::cli::submit::{Rows, Stop};
+use crate::cli::failure::Stop;
+use crate::cli::submit::Rows;
 use crate::loader::File;
 use clap::{ArgGroup, Args};
 use serde_json::json;

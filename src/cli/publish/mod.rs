@@ -1,4 +1,4 @@
-//! `publication-operator publish`: creates a ClusterPublication and follows it. With a query, it first builds the candidate.
+//! The `publish` command creates a ClusterPublication and follows it. With a query or a file, it first builds the candidate.
 
 mod build;
 mod checks;
@@ -17,9 +17,12 @@ pub(super) use platform::Place;
 pub(super) use progress::{Line, draw};
 pub(super) use table::adjust;
 
-use super::submit::{self, BLOCKED, Options, Spec, Stop, Submission, note};
+use super::exit::{self, BLOCKED, usage_error};
+use super::failure::Stop;
+use super::output::note;
+use super::submit::{self, Options, Spec, Submission};
 use super::target::{TableArgs, reference};
-use super::{clusters, offenders, usage_error};
+use super::{clusters, offenders};
 use crate::api::{ClusterPublication, ClusterRef, Outcome};
 use crate::loader::{parameters, placeholders};
 use clap::{ArgGroup, ValueHint};
@@ -90,7 +93,7 @@ pub(super) fn main(mut args: Args) -> ExitCode {
         Ok(names) => names,
         Err(why) => return usage_error(&why),
     };
-    submit::run(async {
+    exit::run(async {
         let cluster = match args.cluster.take() {
             Some(cluster) => cluster,
             None => {

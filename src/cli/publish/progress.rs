@@ -1,7 +1,7 @@
 //! One line on a terminal that shows how far a load has come.
 
+use crate::cli::display::changes::seconds;
 use crate::cli::output::CLEAR_LINE;
-use crate::cli::status::changes::seconds;
 use crate::loader::{Candidate, Progress, Upload};
 use std::convert::Infallible;
 use std::io::{IsTerminal, Write};

@@ -1,7 +1,9 @@
 //! The options of `publish` that create the target or change its columns.
 
 use super::{Args, platform};
-use crate::cli::submit::{Stop, Submission, note};
+use crate::cli::failure::Stop;
+use crate::cli::output::note;
+use crate::cli::submit::Submission;
 use crate::loader::{Adjustment, Design, Field, Session, Target, evolve};
 use clap::builder::NonEmptyStringValueParser as Text;
 

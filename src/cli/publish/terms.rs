@@ -2,7 +2,9 @@
 
 use super::{CHECKS, Checks};
 use crate::api::{DistributeBy, Retain};
-use crate::cli::submit::{Rows, Spec, Stop, duration, note};
+use crate::cli::failure::Stop;
+use crate::cli::output::note;
+use crate::cli::submit::{Rows, Spec, duration};
 use crate::loader::{Candidate, Held, Loaded, Target};
 use clap::{ArgGroup, Args};
 use publication_protocol::admission::partitions::shown;

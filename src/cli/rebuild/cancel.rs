@@ -3,8 +3,10 @@
 use super::follow::POLL;
 use super::subject::Subject;
 use crate::api::{ExtendedPublication, TableRebuild};
+use crate::cli::exit::NOT_FINISHED;
+use crate::cli::failure::Stop;
+use crate::cli::output::note;
 use crate::cli::printed::shell_word;
-use crate::cli::submit::{NOT_FINISHED, Stop, note};
 use crate::cluster_access::rebuild::{candidate, publication, variant};
 use crate::kubernetes::result::is_restored;
 use crate::loader::{Candidate, Route};

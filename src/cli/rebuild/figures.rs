@@ -1,8 +1,8 @@
 //! Puts the numbers of a rebuild's status into words. An older operator reports only some of them.
 
 use crate::api::{RebuildPhase, RebuildStep, RebuildVolume, TableRebuildSpec, TableRebuildStatus};
-use crate::cli::output::size;
-use crate::cli::status::changes::seconds;
+use crate::cli::display::changes::seconds;
+use crate::presentation::text::size;
 use std::time::Duration;
 
 /// Says what the rebuild will cost, and what its writers will notice.

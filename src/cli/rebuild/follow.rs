@@ -7,13 +7,15 @@ use crate::api::{
     ConditionType, ErrorStatus, Outcome, Reason, RebuildComparison, RebuildPhase, TableRebuild,
     TableRebuildStatus, Word,
 };
-use crate::cli::output::{Format, screen, tell};
+use crate::cli::display::changes::seconds;
+use crate::cli::exit::exit_code;
+use crate::cli::failure::Stop;
+use crate::cli::output::{Format, note, tell};
 use crate::cli::publish::{Line, draw};
-use crate::cli::status::changes::seconds;
-use crate::cli::submit::{Stop, exit_code, note};
 use crate::cli::target::{Table, has_ended};
 use crate::cluster_access::rebuild::{candidate, variant};
 use crate::kubernetes::result::is_restored;
+use crate::presentation::text::screen;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt;
 use publication_protocol::code::ErrorCode;

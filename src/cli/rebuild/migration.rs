@@ -1,7 +1,7 @@
 //! Reads the file of `--definition`, which may be a migration of goose or dbmate.
 
+use crate::cli::failure::Stop;
 use crate::cli::publish;
-use crate::cli::submit::Stop;
 use std::path::Path;
 
 const ONE_CREATE: &str = "the Up section of a migration must come first, and be one CREATE TABLE";

@@ -1,8 +1,8 @@
-//! `rebuild DATABASE.TABLE`: starts, follows and controls the TableRebuild of a table (Y).
+//! The `rebuild`, `backfill` and `rebalance` commands start, follow and control the TableRebuild of a table.
 //!
 //! `subject` finds the table. With a new definition, `start` creates the object, whose fields come from `spec`. If there is a
 //! ClickHouse login, it first creates the `candidate`. Without a definition, the options change, `cancel` or `lift` the table's last
-//! rebuild. Then `follow` shows its progress.
+//! rebuild. Then `follow` shows its progress. Rules Y-1 to Y-20.
 
 mod cancel;
 mod candidate;
@@ -18,9 +18,11 @@ pub(super) mod tasks;
 pub(super) use follow::{document, heading, overview, progress};
 
 use super::access::Access;
-use super::output::Format;
+use super::exit;
+use super::failure::Stop;
+use super::output::{Format, note};
 use super::publish::{self, Checks, Connection};
-use super::submit::{self, Stop, duration, note};
+use super::submit::{self, duration};
 use super::target::has_ended;
 use crate::api::{ApprovalPolicy, ClusterRef, RebuildRisk};
 use clap::builder::{NonEmptyStringValueParser as Text, PossibleValuesParser, TypedValueParser};
@@ -172,7 +174,7 @@ pub(super) struct Args {
 }
 
 pub(super) fn main(args: &Args) -> ExitCode {
-    submit::run(rebuild(args))
+    exit::run(rebuild(args))
 }
 
 async fn rebuild(args: &Args) -> Result<u8, Stop> {

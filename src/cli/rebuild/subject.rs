@@ -2,9 +2,10 @@
 
 use super::Args;
 use crate::api::{ExtendedPublication, TableRebuild};
+use crate::cli::failure::Stop;
 use crate::cli::printed::shell_word;
 use crate::cli::publish::Place;
-use crate::cli::submit::{Kube, Stop};
+use crate::cli::submit::Kube;
 use crate::cli::target::{Table, Wanted, qualified, split};
 use crate::cli::{clusters, named};
 use crate::loader::{Session, Target, locate};

@@ -3,8 +3,8 @@
 use super::subject::Subject;
 use super::{Args, EXIT_CODES, act, has_ended};
 use crate::api::TableRebuildSpec;
-use crate::cli::submit::{self, Stop};
-use crate::cli::usage_error;
+use crate::cli::exit::{self, usage_error};
+use crate::cli::failure::Stop;
 use crate::cluster_access::rebuild::variant;
 use clap::Arg;
 use clap::builder::Resettable;
@@ -70,7 +70,7 @@ impl Task {
     pub(in crate::cli) fn main(self, args: Args) -> ExitCode {
         match self.foreign_options().iter().find(|(_, is_given)| is_given(&args)) {
             Some((option, _)) => usage_error(&format!("{} has no option --{option}", self.name())),
-            None => submit::run(self.run(args)),
+            None => exit::run(self.run(args)),
         }
     }
 

@@ -2,7 +2,7 @@
 
 use super::Args;
 use crate::api::{ClusterPublication, table_of_set};
-use crate::cli::inspect::Failure;
+use crate::cli::failure::Failure;
 use crate::cli::named::{self, Named};
 use crate::receipts::{label, name, publication_annotation, receipt_in};
 use k8s_openapi::api::core::v1::ConfigMap;

@@ -1,7 +1,8 @@
 //! Asks Keeper and the members, with the caller's rights. Reads only.
 
 use crate::cli::access::Access;
-use crate::cli::inspect::{At, Cluster, Failure, Found, find};
+use crate::cli::failure::Failure;
+use crate::cli::inspect::{At, Cluster, Found, find};
 use publication_protocol::receipt::{ExtendedDocument, Live, compare_extended};
 
 pub(super) async fn compared(document: &ExtendedDocument, access: &Access) -> Result<Live, Failure> {

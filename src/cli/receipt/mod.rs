@@ -1,4 +1,4 @@
-//! `publication-operator receipt NAME` prints the receipt of a publication; `verify-receipt FILE` says whether one holds.
+//! The `receipt` command prints the audit receipt of a publication, and `verify-receipt` checks whether a receipt is valid.
 
 mod find;
 mod live;
@@ -7,10 +7,10 @@ pub mod screen;
 mod set;
 
 use super::access::Access;
-use super::audit::AuditView;
-use super::inspect::Failure;
-use super::output::{Format, could_not_tell, tell};
-use crate::cli::block_on;
+use super::exit::{block_on, could_not_tell};
+use super::failure::Failure;
+use super::output::{Format, tell};
+use crate::presentation::audit::AuditView;
 use clap::{Args as ClapArgs, ValueHint};
 use publication_protocol::receipt::{ExtendedDocument, SetReceipt, verify_extended};
 use report::{Report, Verdict};

@@ -1,7 +1,7 @@
 //! A receipt, and what is said of one, for people.
 
 use super::report::{Report, Verdict};
-use crate::cli::output::{columns, wrapped};
+use crate::presentation::text::{columns, wrapped};
 use k8s_openapi::jiff::Timestamp;
 use publication_protocol::inventory::Inventory;
 use publication_protocol::phase::Phase;

@@ -2,10 +2,11 @@
 
 use super::report::{Finding, Report, Told, Verdict};
 use super::{VerifyArgs, live, screen};
-use crate::cli::audit::AuditView;
-use crate::cli::block_on;
-use crate::cli::inspect::Failure;
-use crate::cli::output::{columns, tell, wrapped};
+use crate::cli::exit::block_on;
+use crate::cli::failure::Failure;
+use crate::cli::output::tell;
+use crate::presentation::audit::AuditView;
+use crate::presentation::text::{columns, wrapped};
 use publication_protocol::receipt::{SetReceipt, verify_set};
 use serde::Serialize;
 

@@ -6,11 +6,11 @@ use super::subject::Subject;
 use crate::api::{
     ClusterPublication, ConditionType, ExtendedCluster, ExtendedVerdict, Outcome, repair_blocked,
 };
-use crate::cli::Failure;
-use crate::cli::output::causes;
-use crate::cli::submit::note;
+use crate::cli::failure::Failure;
+use crate::cli::output::note;
 use crate::cluster_access::owner;
 use crate::cluster_access::repair::repair_status;
+use crate::presentation::text::causes;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::{Api, ResourceExt};
 use publication_protocol::phase::Phase;

@@ -1,5 +1,6 @@
-//! `publication-operator repair`: shows the evidence and the statements of a repair, asks, creates the verdict and follows it.
-//! The command sends no statement itself: the operator does, after it has read everything afresh.
+//! The `repair` command finishes or reverts an interrupted swap. It shows the evidence and the statements, asks for
+//! confirmation, creates a PublicationVerdict and follows it. It sends no statement itself: the operator does, after it has read
+//! everything again. Rule Q-1.
 
 mod follow;
 mod report;
@@ -7,13 +8,15 @@ mod subject;
 
 use super::access::Access;
 use super::adjudicate::{Consent, consent, create};
+use super::exit::{block_on, could_not_tell};
+use super::failure::Failure;
 use super::inspect::{self, Found};
-use super::output::{Format, could_not_tell, for_people, put, screen, tell};
-use super::{Failure, block_on, submit};
+use super::output::{Format, for_people, note, put, tell};
+use super::{confirm, submit};
 use crate::api::{
     AddedDecision, ClusterRef, Decision, ExtendedVerdict, LocalClusterRef, PublicationVerdictSpec,
 };
-use crate::cli::confirm;
+use crate::presentation::text::screen;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{ArgGroup, Args as ClapArgs};
 use kube::ResourceExt;
@@ -97,7 +100,7 @@ async fn repair(args: &Args) -> Result<u8, Failure> {
     let code = end.exit_code();
     answer.end = Some(end);
     if for_a_person && code != 0 {
-        submit::note(&report::ending(&answer));
+        note(&report::ending(&answer));
     } else {
         tell(&answer, args.output, report::ending)?;
     }
@@ -157,7 +160,7 @@ async fn order(args: &Args, subject: &Subject, seen: &Afresh, answer: &mut Answe
     let namespace = subject.cluster.namespace();
     let name =
         create(&subject.cluster.client, &namespace, &ExtendedVerdict::deciding(spec, decision)).await?;
-    submit::note(&format!(
+    note(&format!(
         "Created PublicationVerdict {namespace}/{name}. The repair continues if you stop watching."
     ));
     answer.verdict = Some(format!("{namespace}/{name}"));

@@ -1,9 +1,9 @@
 //! What `repair` says, as data and for people.
 
-use crate::cli::Failure;
+use crate::cli::failure::Failure;
 use crate::cli::inspect::{report::Report, screen};
-use crate::cli::output::wrapped;
 use crate::clickhouse::sql;
+use crate::presentation::text::wrapped;
 use publication_protocol::finding::Finding;
 use publication_protocol::record::{Ending, Extension, Record};
 use publication_protocol::repair::{Direction, Plan};

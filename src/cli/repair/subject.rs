@@ -3,10 +3,11 @@
 use super::Args;
 use crate::api::{ClusterPublication, ExtendedPublication, ExtendedSet};
 use crate::cli::access::stated;
+use crate::cli::clusters;
+use crate::cli::failure::Failure;
 use crate::cli::inspect::Cluster;
 use crate::cli::named::{self, Named};
 use crate::cli::target::{Table, qualified, split};
-use crate::cli::{Failure, clusters};
 use kube::{Client, ResourceExt};
 use publication_protocol::adjudicate::SlotName;
 use publication_protocol::code::ErrorCode;

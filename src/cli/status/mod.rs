@@ -1,26 +1,22 @@
-//! `publication-operator status NAME`: what an object's status says. ClickHouse is not asked.
+//! The `status` command shows the status of a publication, a set, a rebuild or a placement. It does not connect to ClickHouse.
 
-pub(super) mod brief;
-pub mod changes;
-pub mod live;
 mod report;
-pub mod screen;
-pub(super) mod set;
-pub mod view;
-pub(super) mod watch;
+
+pub use super::display::{changes, live, screen, view};
 
 use super::access::Access;
+use super::display::watch::{self, Followed};
+use super::exit::{COULD_NOT_TELL, block_on, could_not_tell};
+use super::failure::Failure;
 use super::named::{self, Named};
-use super::output::{COULD_NOT_TELL, Format, could_not_tell};
+use super::output::Format;
 use super::placement;
 use super::target::{self, has_ended};
 use crate::api::{Outcome, TableRebuild};
-use crate::cli::block_on;
 use clap::Args as ClapArgs;
 use kube::{Api, Client, ResourceExt};
 use report::Report;
 use std::process::ExitCode;
-use watch::Followed;
 
 /// Arguments.
 #[derive(Debug, ClapArgs)]
@@ -40,8 +36,6 @@ pub struct Args {
     #[command(flatten)]
     access: Access,
 }
-
-type Failure = Box<dyn std::error::Error>;
 
 /// Prints; with `--watch` the exit code says whether it Succeeded.
 pub(super) fn main(args: &Args) -> ExitCode {

@@ -1,15 +1,16 @@
 //! What `status` prints: a publication or a set, and the rebuild of its table beside it.
 
-use super::Failure;
-use super::set::SetView;
-use super::view::View;
-use super::watch::{Followed, Shown, passes};
 use crate::api::{Outcome, TableRebuild};
-use crate::cli::audit::{AuditView, Audited};
+use crate::cli::display::set::SetView;
+use crate::cli::display::view::View;
+use crate::cli::display::watch::{Followed, Shown, passes};
+use crate::cli::failure::Failure;
 use crate::cli::named::{self, Named};
-use crate::cli::output::{Format, for_people, put, render, screen, tell};
+use crate::cli::output::{Format, for_people, put, render, tell};
 use crate::cli::target::has_ended;
 use crate::cli::{offenders, rebuild};
+use crate::presentation::audit::{AuditView, Audited};
+use crate::presentation::text::screen;
 use futures::StreamExt;
 use kube::runtime::WatchStreamExt;
 use kube::runtime::watcher::watch_object;

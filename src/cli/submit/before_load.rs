@@ -1,19 +1,20 @@
 //! Asks the operator before a load or an ALTER, so that neither is wasted on a publication that it would block.
 
-use super::{Spec, Stop, Submission, note};
+use super::{Spec, Submission};
 use crate::api::{
     ClusterPublication, ClusterPublicationStatus, ConditionType, ErrorStatus, Outcome, PlanMode,
 };
-use crate::cli::note::Level;
-use crate::cli::output::{Format, tell};
-use crate::cli::plan::remote::ask;
-use crate::cli::plan::report::Verdict;
-use crate::cli::status::view::View;
-use crate::cli::{Failure, pages};
+use crate::cli::display::view::View;
+use crate::cli::failure::{Failure, Stop};
+use crate::cli::output::{Format, note, tell};
+use crate::cli::remote_plan::ask;
 use crate::environment::kube_now;
 use crate::kubernetes::conditions::Conditions;
 use crate::loader::Adjustment;
+use crate::planner::report::Verdict;
 use crate::planner::{Answer, ReportedFinding};
+use crate::presentation::note::Level;
+use crate::presentation::pages;
 use publication_protocol::code::ErrorCode;
 use publication_protocol::rule::Rule;
 use publication_protocol::unstable::FindingCause;

@@ -1,8 +1,7 @@
 //! The API server and the namespace of a command that creates objects, and the signals that interrupt that command.
 
-use super::Stop;
-use crate::cli::Failure;
 use crate::cli::access::{Access, stated};
+use crate::cli::failure::{Failure, Stop};
 use crate::kubernetes::writes::strict_post;
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared, select_all};

@@ -1,4 +1,5 @@
-//! Creates a ClusterPublication once, and follows it to an exit code that suits a scheduler.
+//! These files create a ClusterPublication once, and follow it to an exit code that suits a scheduler. `publish` and `rollback`
+//! share them, and other commands use their option parsers and their connection to Kubernetes.
 
 mod before_load;
 mod kubernetes;
@@ -9,28 +10,23 @@ pub(super) use kubernetes::{DRY_RUN, Kube};
 pub(super) use options::{Options, cluster, duration};
 pub(super) use spec::{Rows, Spec};
 
-use super::output::{COULD_NOT_TELL, Format, causes, screen};
-use super::printed::as_typed;
-use super::status::brief::Brief;
-use super::status::watch::{Followed, Viewer, Watch, follow};
-use super::{Failure, block_on, colour};
+use super::colour;
+use super::display::brief::Brief;
+use super::display::watch::{Followed, Viewer, Watch, follow};
+use super::exit::exit_code;
+use super::failure::{Failure, Stop};
+use super::output::{Format, note};
 use crate::api::{self, ChangeStatus, ClusterPublication, Outcome};
-use futures::FutureExt;
 use kube::ResourceExt;
 use publication_protocol::canonical::Canonical;
 use serde_json::{Value, json};
-use std::io::Write;
 use std::marker::PhantomData;
 use std::ops::Deref;
-use std::process::ExitCode;
 use std::sync::OnceLock;
 use std::time::Duration;
 
 /// For `after_help`.
 pub(super) const EXIT_CODES: &str = "Exit code: 0 Succeeded, 1 Failed or refused, 2 not finished yet, 3 could not tell or interrupted, 4 Blocked.";
-pub(super) const REFUSED: u8 = 1;
-pub(super) const NOT_FINISHED: u8 = 2;
-pub(super) const BLOCKED: u8 = 4;
 
 /// Digest of what the command asked for. A repeat resumes only an object with the same one.
 const REQUEST_ANNOTATION: &str = "clickhouse.dpone.dev/request-digest";
@@ -40,65 +36,6 @@ const CREATE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Its name and its value.
 type Annotation = (&'static str, String);
-
-/// Why a command ends without an outcome.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Stop {
-    /// The same command would be refused again.
-    Refused(String),
-    /// A repeat may succeed.
-    Unknown(String),
-}
-
-impl From<Failure> for Stop {
-    fn from(error: Failure) -> Self {
-        Self::Unknown(causes(error.as_ref()))
-    }
-}
-
-impl From<Stop> for Failure {
-    fn from((Stop::Refused(why) | Stop::Unknown(why)): Stop) -> Self {
-        why.into()
-    }
-}
-
-impl From<kube::Error> for Stop {
-    fn from(error: kube::Error) -> Self {
-        match &error {
-            kube::Error::Api(status) if matches!(status.code, 400 | 403 | 404 | 413 | 422) => {
-                Self::Refused(format!("the API server refused the request: {}", status.message))
-            }
-            _ => Self::Unknown(format!("the request to the API server failed: {}", causes(&error))),
-        }
-    }
-}
-
-/// Runs a command, and prints why it stopped.
-pub(super) fn run(command: impl Future<Output = Result<u8, Stop>>) -> ExitCode {
-    let ended = block_on(command.map(Ok)).unwrap_or_else(|error| Err(error.into()));
-    let (code, why) = match ended {
-        Ok(code) => return ExitCode::from(code),
-        Err(Stop::Refused(why)) => (REFUSED, why),
-        Err(Stop::Unknown(why)) => (COULD_NOT_TELL, why),
-    };
-    note(&format!("error: {why}"));
-    ExitCode::from(code)
-}
-
-/// Gives the exit code of a command that has followed an object up to this outcome.
-pub(super) fn exit_code(outcome: Option<Outcome>) -> u8 {
-    match outcome {
-        Some(Outcome::Succeeded) => 0,
-        Some(Outcome::Failed) => REFUSED,
-        Some(Outcome::Blocked) => BLOCKED,
-        None => NOT_FINISHED,
-    }
-}
-
-/// A line on standard error. A closed stream must not stop a cleanup.
-pub(super) fn note(text: &str) {
-    let _ = std::io::stderr().write_all(screen(&as_typed(text)).as_bytes());
-}
 
 /// One request for a publication.
 pub(super) struct Submission<'a, K = ClusterPublication> {

@@ -1,4 +1,4 @@
-//! `init --apply`: creates what `init` prints.
+//! With `--apply`, the `init` command creates the users and objects that it would otherwise print.
 //!
 //! Every check comes before the first change. A run keeps no state of its own: a password is in its Secret before its user is
 //! created, and every statement can be repeated, so the next run finishes one that was interrupted.
@@ -12,13 +12,14 @@ mod users;
 
 use super::setup::{self, Setup};
 use super::{Args, Given, render};
+use crate::cli::failure::Failure;
 use crate::cli::inspect::At;
 use crate::cli::installer::Installer;
-use crate::cli::note::Level;
 use crate::cli::output::{Format, put};
 use crate::cli::printed::as_typed;
-use crate::cli::{Failure, confirm, doctor};
+use crate::cli::{confirm, doctor};
 use crate::clickhouse::catalog::survey::Survey;
+use crate::presentation::note::Level;
 use object::Home;
 use plan::Plan;
 use server::Server;

@@ -1,6 +1,6 @@
 //! Kubernetes objects that are created unless they exist. They are untyped, so a field that this build does not know is kept.
 
-use crate::cli::output::causes;
+use crate::presentation::text::causes;
 use k8s_openapi::api::core::v1::Namespace;
 use kube::api::{ApiResource, DynamicObject, PostParams};
 use kube::{Api, Client, Resource, ResourceExt};

@@ -1,10 +1,10 @@
 //! The administrator's statements. The operator's transport sends only its own, and keeps no server's message.
 
-use crate::cli::Failure;
+use crate::cli::failure::Failure;
 use crate::cli::init::login::{Address, Login};
-use crate::cli::output::causes;
 use crate::clickhouse::transport::error::ServerError;
 use crate::clickhouse::transport::tls::client_config;
+use crate::presentation::text::causes;
 use base64::Engine as _;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Bytes;

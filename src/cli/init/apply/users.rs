@@ -6,6 +6,7 @@ use super::server::Server;
 use crate::cli::init::setup::Setup;
 use crate::cli::init::{Account, render};
 use crate::cli::installer::Installer;
+use crate::cli::password::random_text;
 use crate::cli::request_grants::role;
 use base64::Engine as _;
 use k8s_openapi::api::core::v1::Secret;
@@ -70,7 +71,7 @@ pub(super) async fn login(
     servers: &[Server],
 ) -> Result<(Object, String), Stop> {
     let Account { user, secret: name, option, .. } = account;
-    let generated = render::random_text();
+    let generated = random_text();
     let secret =
         home.object::<Secret>(name, json!({"stringData": {"username": user, "password": generated}})).await?;
     let password = if secret.is_new() { generated } else { stored_password(&secret, account)? };

@@ -3,11 +3,12 @@
 use super::pod_command::{DIRECTORY, JOB_VARIABLE, PodCommand};
 use crate::api::GROUP;
 use crate::cli::access::stated;
-use crate::cli::output::{Format, put, tell};
+use crate::cli::exit::{BLOCKED, REFUSED, USAGE};
+use crate::cli::failure::{Failure, Stop};
+use crate::cli::output::{Format, note, put, tell};
 use crate::cli::publish::Args;
 use crate::cli::publish::connection::PASSWORD_VARIABLE;
-use crate::cli::submit::{BLOCKED, REFUSED, Stop, labelled, note};
-use crate::cli::{Failure, USAGE};
+use crate::cli::submit::labelled;
 use publication_protocol::canonical::Canonical;
 use serde_json::{Value, json};
 

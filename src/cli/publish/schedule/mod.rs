@@ -1,4 +1,4 @@
-//! `publish` on a schedule. `--schedule` prints a CronJob, whose pods run the same command with `--from-job`.
+//! These files run `publish` on a schedule. `--schedule` prints a CronJob, whose pods run the same command with `--from-job`.
 
 mod cron_job;
 mod pod_command;
@@ -7,7 +7,7 @@ mod time;
 pub(super) use cron_job::print;
 pub(super) use pod_command::CommandLine;
 
-use crate::cli::submit::Stop;
+use crate::cli::failure::Stop;
 use clap::builder::NonEmptyStringValueParser;
 use k8s_openapi::jiff::Timestamp;
 use k8s_openapi::jiff::tz::TimeZone;

@@ -1,7 +1,7 @@
 //! The command line of a CronJob's pod: the options that were given, without those that only make sense on this machine.
 
+use crate::cli::failure::Stop;
 use crate::cli::publish::{Args, read};
-use crate::cli::submit::Stop;
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Command, FromArgMatches, ValueHint};
 use std::collections::BTreeMap;

@@ -4,8 +4,8 @@ use super::screen::{condition_rows, error_part, stuck_part};
 use super::view::{ConditionView, ErrorView, View};
 use super::watch::{Followed, Shown};
 use crate::api::{ClusterPublication, ExtendedPublication, ExtendedSet, Outcome};
-use crate::cli::audit::{AuditView, Audited};
-use crate::cli::output::columns;
+use crate::presentation::audit::{AuditView, Audited};
+use crate::presentation::text::columns;
 use serde::Serialize;
 
 #[derive(Debug, PartialEq, Serialize)]

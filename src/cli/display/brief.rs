@@ -1,16 +1,18 @@
 //! What a person at a terminal sees of `publish` and `rollback`: one line while it runs, and a summary at the end.
 
-use super::Failure;
 use super::changes::seconds;
 use super::live::{Size, fitted};
 use super::screen::{error_part, is_checking, stuck_part, warning_part};
 use super::view::View;
 use super::watch::{Followed, Shown, Viewer};
 use crate::api::{ChangeStatus, ClusterPublication, Outcome};
-use crate::cli::audit::{AuditView, change_rows};
-use crate::cli::output::{CLEAR_LINE, columns, for_people, put, screen};
+use crate::cli::failure::Failure;
+use crate::cli::output::{CLEAR_LINE, for_people, put};
 use crate::cli::printed::shell_word;
 use crate::cli::target::split;
+use crate::planner::screen::is_partial;
+use crate::presentation::audit::{AuditView, change_rows};
+use crate::presentation::text::{columns, screen};
 use kube::ResourceExt;
 use std::time::{Duration, Instant};
 
@@ -134,7 +136,7 @@ fn table_summary(table: &ClusterPublication, counted: Option<&ChangeStatus>) -> 
         let message = check.message.as_deref().map(|message| format!(": {message}")).unwrap_or_default();
         rows.push(row("check", format!("{} {}{message}", check.name, check.result)));
     }
-    let partial = crate::cli::named::is_partial(&view.candidate, &view.target);
+    let partial = is_partial(&view.candidate, &view.target);
     let old = if partial { "old partitions" } else { "old table" };
     match kept_until(table) {
         Some(until) => rows.push(row(old, format!("kept until {until}"))),

@@ -1,7 +1,7 @@
 //! What `status` shows of an object: its status in the order in which a person asks.
 
 use crate::api::{ClusterPublication, ClusterPublicationStatus, Outcome, ReplicaStatus, StatementStatus};
-use crate::cli::pages::{find, remedy};
+use crate::presentation::pages::{find, remedy};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
 use serde::Serialize;

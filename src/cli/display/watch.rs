@@ -1,13 +1,14 @@
 //! `status --watch`: a publication, followed to its end.
 
-use super::Failure;
 use super::changes::{change, heading, seconds};
 use super::live::{Size, fitted, frame, left};
 use super::screen;
 use super::view::View;
 use crate::api::{ClusterPublication, Outcome};
 use crate::cli::colour::draws;
-use crate::cli::output::{Format, for_people, put, render, screen as lines};
+use crate::cli::failure::Failure;
+use crate::cli::output::{Format, for_people, put, render};
+use crate::presentation::text::screen as lines;
 use futures::StreamExt;
 use kube::core::NamespaceResourceScope;
 use kube::runtime::WatchStreamExt;
@@ -133,7 +134,7 @@ pub(in crate::cli) async fn follow<K: Followed>(
 }
 
 /// A refusal stays one; a server that is gone comes back.
-pub(super) fn passes(error: &Error) -> bool {
+pub(in crate::cli) fn passes(error: &Error) -> bool {
     let (Error::InitialListFailed(cause) | Error::WatchStartFailed(cause) | Error::WatchFailed(cause)) =
         error
     else {

@@ -1,12 +1,12 @@
 //! `publication-operator plan -f FILE`: what an admission would say, and the statements that would run. Reads only.
 
-pub(super) mod remote;
-
 pub use crate::planner::{assemble, manifest, report, screen};
 
 use super::access::{Access, stated};
-use super::output::{Format, could_not_tell, tell};
-use super::{Failure, block_on};
+use super::exit::{block_on, could_not_tell};
+use super::failure::Failure;
+use super::output::{Format, note, tell};
+use super::remote_plan;
 use crate::api::PlanMode;
 use crate::planner::{Answer, Look, answer, placement};
 use clap::{Args as ClapArgs, ValueHint};
@@ -68,12 +68,12 @@ async fn each(args: &Args, file: &str, documents: &[Value]) -> Result<Vec<Answer
         let mut found = answer(look, file, document, namespace.clone()).await;
         if let (Verdict::Unknown, Ok(client), Some(namespace)) = (found.verdict, look.client, &namespace)
             && operator_answers
-            && remote::is_denied(client, namespace, document).await
+            && remote_plan::is_denied(client, namespace, document).await
         {
-            match remote::ask(client, namespace, document, mode).await {
+            match remote_plan::ask(client, namespace, document, mode).await {
                 Ok(answer) => found = answer,
                 Err(why) => {
-                    super::submit::note(&format!("The operator did not make the plan for you: {why}."));
+                    note(&format!("The operator did not make the plan for you: {why}."));
                     operator_answers = false;
                 }
             }

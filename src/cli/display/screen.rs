@@ -3,7 +3,7 @@
 use super::view::{ConditionView, View};
 use crate::api::{ConditionType, Outcome, ReplicaStatus, StatementStatus};
 use crate::cli::named;
-use crate::cli::output::{columns, wrapped};
+use crate::presentation::text::{columns, wrapped};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use publication_protocol::code::ErrorCode;
 

@@ -31,7 +31,7 @@ pub(super) async fn is_denied(client: &Client, namespace: &str, manifest: &Value
 }
 
 /// The operator's answer, or one line on why there is none.
-pub(in crate::cli) async fn ask(
+pub(super) async fn ask(
     client: &Client,
     namespace: &str,
     manifest: &Value,
