@@ -290,6 +290,12 @@ async fn handle(request: Request<Incoming>, number: u64, shared: Arc<Shared>) ->
         }
         _ => body,
     };
+    let body = match std::env::var("E2E_REPORTED_VERSION") {
+        Ok(version) if statement.kind == StatementKind::Select => {
+            String::from_utf8_lossy(&body).replace("version() AS", &format!("'{version}' AS")).into()
+        }
+        _ => body,
+    };
     // A copy: a rule that strikes must not keep others from being added.
     let rules = lock(&shared.rules).clone();
     let struck = rules.into_iter().find_map(|rule| rule.strike(&statement).map(|fault| (rule, fault)));

@@ -180,7 +180,7 @@ const REFUSED: &[(&str, u32)] = &[
     ("SELECT * FROM clusterAllReplicas('nosuch', system.one)", 701),
     ("EXCHANGE TABLES triage.a AND triage.nosuch", 60),
     ("RENAME TABLE triage.a TO triage.b", 57),
-    ("EXCHANGE TABLES triage_memory.a AND triage_memory.b", 48),
+    ("EXCHANGE TABLES triage.a AND triage_memory.b", 48),
     ("CREATE TABLE triage.other (k String, more String) ENGINE = KeeperMap('/triage') PRIMARY KEY k", 36),
     ("INSERT INTO triage.map SELECT 'x', 'second' SETTINGS keeper_map_strict_mode = 1", 999),
 ];
@@ -193,7 +193,6 @@ pub async fn errors(live: &Live) {
         "CREATE DATABASE triage_memory ENGINE = Memory",
         "CREATE TABLE triage.a (id UInt64) ENGINE = MergeTree ORDER BY id",
         "CREATE TABLE triage.b (id UInt64) ENGINE = MergeTree ORDER BY id",
-        "CREATE TABLE triage_memory.a (id UInt64) ENGINE = Memory",
         "CREATE TABLE triage_memory.b (id UInt64) ENGINE = Memory",
         "CREATE TABLE triage.map (k String, v String) ENGINE = KeeperMap('/triage') PRIMARY KEY k",
         "INSERT INTO triage.map SELECT 'x', 'first' SETTINGS keeper_map_strict_mode = 1",

@@ -4,6 +4,7 @@ use super::in_process::is_lts;
 use super::newest_bed::{Bed, SHOP, WITHIN};
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::Publication;
+use publication_e2e::proxy::{Fault, Rule, StatementKind};
 use serde_json::{Value, json};
 
 /// Without it, a table that is not replicated ignores the deduplication settings.
@@ -77,6 +78,8 @@ async fn a_rebuild_follows_inserts_and_a_delete() {
         &format!("INSERT INTO shop.events {}", rows("1000, 100")),
         &format!("INSERT INTO shop.inbox {}", rows("1100, 100")),
         "ALTER TABLE shop.events DELETE WHERE owner = 3 SETTINGS mutations_sync = 1",
+        // From 26.11 the merged parts do not show which of their rows are new.
+        "OPTIMIZE TABLE shop.events FINAL",
     ])
     .await;
     bed.command(&["rebuild", "shop.events", "-n", SHOP, "--switch", "--timeout", "4m"]).await;
@@ -152,6 +155,33 @@ async fn a_rebalance_keeps_every_block_of_both_insert_threads() {
         assert_eq!(found.trim(), bed.sql(&summary(&rows(shard))).await, "shard {shard}");
     }
     bed.assert_refused_only(&[]);
+}
+
+/// From 26.11 the old table cannot get `enable_block_number_column`, so it keeps another setting as the sign of its failed audit.
+// proves: Y-8
+#[tokio::test(flavor = "multi_thread")]
+async fn an_old_table_that_fails_its_audit_stays_marked_until_the_printed_remedy() {
+    let bed = Bed::start("audit", &["--rebuild-creates"]).await;
+    bed.sql(
+        "CREATE TABLE shop.events ENGINE = MergeTree ORDER BY id AS SELECT number AS id FROM numbers(10)",
+    )
+    .await;
+    let exchange = bed.env.rule(Rule::new(Fault::HoldRequest).kind(StatementKind::Exchange)).unwrap();
+    let delete = async {
+        exchange.reached(1, WITHIN).await.unwrap();
+        bed.sql("ALTER TABLE shop.events DELETE WHERE id = 3 SETTINGS mutations_sync = 1").await;
+        exchange.release();
+    };
+    let ((code, said), ()) = tokio::join!(bed.rebuild("events", &["--order-by", "tuple()"]), delete);
+    assert!(code == Some(1) && said.contains("the new table lacks what system.mutations lists"), "{said}");
+
+    // Another rebuild of the table must leave that sign alone.
+    bed.sql("CREATE TABLE shop.events__pub_new (id UInt64) ENGINE = MergeTree ORDER BY id").await;
+    assert_eq!(bed.apply_rebuild("events", &json!({})).await["outcome"], "Succeeded");
+    let (code, said) = bed.rebuild("events", &["--order-by", "id", "--if-changed"]).await;
+    assert!(code == Some(1) && said.contains("has not passed its audit"), "{said}");
+    bed.sql(said[said.find("ALTER TABLE").unwrap()..].split(';').next().unwrap()).await;
+    bed.rebuilds("events", &["--order-by", "id", "--if-changed"]).await;
 }
 
 /// The rebuild is blocked with these words before it has copied or marked anything.

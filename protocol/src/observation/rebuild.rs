@@ -112,6 +112,7 @@ pub struct Server {
     pub uuid: ServerUuid,
     /// Host and port.
     pub label: String,
+    pub version: String,
     /// Its own clock, read before `running`.
     pub now_ms: u64,
     pub tables: Vec<Table>,
@@ -159,6 +160,12 @@ impl Table {
     /// A lightweight UPDATE needs this setting. It changes no part, and `system.mutations` does not list it.
     pub(crate) fn may_have_patches(&self) -> bool {
         self.parts.has_patches || settings(&self.engine_full).contains_key("enable_block_offset_column")
+    }
+
+    /// Whether merges keep the block number of each row, by the table's own setting or by a rebuild's.
+    pub(crate) fn is_numbered(&self) -> bool {
+        let own = Mark::Numbering.value_in(&self.engine_full);
+        self.has(Mark::Numbering) || own.is_some_and(|own| own == "1" || own == "true")
     }
 
     pub fn has(&self, mark: Mark) -> bool {

@@ -116,6 +116,16 @@ impl Method {
         }
     }
 
+    /// Has the copy track whole parts of these tables, in which a merged part does not show when each row was inserted.
+    pub(crate) fn track_parts_of(&mut self, unnumbered: &BTreeSet<&TableName>) {
+        if self.unit == Unit::Block && unnumbered.contains(&self.mapping.old.name) {
+            self.unit = Unit::Part;
+        }
+        if let Variant::Backfill(backfill) = &mut self.variant {
+            backfill.views.iter_mut().for_each(|view| view.track_parts_of(unnumbered));
+        }
+    }
+
     /// Checks and applies `spec.where`. It selects rows of the old table, or in a backfill rows of each view's source table (Y-18).
     pub(crate) fn select(&mut self, condition: Option<&String>) -> Result<(), Finding> {
         if let Variant::Backfill(backfill) = &mut self.variant {

@@ -25,6 +25,7 @@
 
 pub(crate) mod aggregates;
 pub(crate) mod backfill;
+pub(crate) mod block_numbers;
 pub(crate) mod bulk;
 pub(crate) mod changes;
 pub(crate) mod chunk;

@@ -20,6 +20,8 @@ pub enum Mark {
 
 impl Mark {
     pub(crate) const ALL: [Self; 3] = [Self::Pause, Self::Numbering, Self::Hold];
+    /// An old table has one of these until it has passed its audit. The second stays where the first could not be set (Y-8).
+    pub const OF_AN_UNAUDITED_TABLE: [Self; 2] = [Self::Numbering, Self::Pause];
 
     /// The name of the setting.
     pub fn setting(self) -> &'static str {

@@ -244,6 +244,7 @@ impl Catalog for Ports {
             Server {
                 uuid: uuid(at),
                 label: label(at),
+                version: "25.8".into(),
                 now_ms: world.now.wall_ms,
                 tables: tables.collect(),
                 running: running.collect(),

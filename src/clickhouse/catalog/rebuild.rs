@@ -66,5 +66,5 @@ async fn one(
         table
     };
     let (label, tables) = (endpoint.label().to_owned(), tables.into_iter().map(table).collect());
-    Ok(Server { uuid: stack.server, label, now_ms, tables, running })
+    Ok(Server { uuid: stack.server, label, version: stack.version, now_ms, tables, running })
 }

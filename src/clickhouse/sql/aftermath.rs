@@ -59,12 +59,12 @@ pub(in crate::clickhouse) fn retained_sizes(database: &str, target: &str) -> Inn
     Inner(format!(
         "SELECT {SERVER}, table, sum(size) AS whole, {} AS whole_max, max(size) AS largest, {} AS largest_max, \
          toUInt8(table IN (SELECT name FROM system.tables WHERE database = {database} AND startsWith(name, {family}) \
-         AND position(engine_full, {}) > 0)) AS unaudited \
+         AND multiSearchAny(engine_full, [{}]))) AS unaudited \
          FROM (SELECT table, sum(bytes_on_disk) AS size FROM system.parts \
          WHERE database = {database} AND startsWith(table, {family}) AND active GROUP BY table, partition_id) GROUP BY table",
         drop_limit("max_table_size_to_drop"),
         drop_limit("max_partition_size_to_drop"),
-        literal(&Mark::Numbering.text()),
+        Mark::OF_AN_UNAUDITED_TABLE.map(|mark| literal(&mark.text())).join(", "),
         database = literal(database),
         family = literal(&format!("{target}__"))
     ))

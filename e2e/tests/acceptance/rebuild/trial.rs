@@ -57,6 +57,11 @@ impl<'a> Trial<'a> {
     ) -> Result<()> {
         let engine =
             if self.stage.env.cluster.members.len() == 1 { engine.to_owned() } else { replicated(engine) };
+        if self.stage.replicated {
+            let (table, engine) = (format!("{}{suffix}", self.target), engine.split('(').next().unwrap());
+            let definition = format!("({columns}) ENGINE = {engine} {keys}");
+            return self.stage.env.cluster.create_table(&self.stage.database, &table, &definition).await;
+        }
         let table = format!("{{table}}{suffix} UUID '{}'", Uuid::new_v4());
         self.sql_everywhere(&format!("CREATE TABLE {table} ({columns}) ENGINE = {engine} {keys}")).await
     }

@@ -6,7 +6,7 @@ use super::{Admitted, Terms, read_failures};
 use crate::authority::read::AuthorityRead;
 use crate::observation::inventory::{Inventory, Member};
 use crate::observation::partitions::{Replica, unsettled};
-use crate::record::{Group, Mark, MemberTables, Partial, Retained, PartialStep};
+use crate::record::{Group, Mark, MemberTables, Partial, PartialStep, Retained};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::{Names, RowExpectation};

@@ -57,9 +57,10 @@ impl RetainedSizes {
         let over = |its: &RetainedSize| {
             if its.unaudited {
                 let message = format!(
-                    "{} is kept, because the audit of its rebuild has not passed; once you need none of its rows, reset its setting {} on every replica",
+                    "{} is kept, because the audit of its rebuild has not passed; once you need none of its rows, reset its setting {} on every replica, or from ClickHouse 26.11 {}",
                     kept.name,
-                    Mark::Numbering.setting()
+                    Mark::Numbering.setting(),
+                    Mark::Pause.setting()
                 );
                 return Some(Rule::Y8.blocks(ErrorCode::UnsafeCleanupIdentity, message));
             }

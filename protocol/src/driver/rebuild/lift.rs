@@ -17,6 +17,7 @@ use crate::sql::marks::Mark;
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Severity;
+use crate::types::identity::RETIRED_INFIX;
 use crate::types::rule::Rule;
 
 /// One pass watches a switch for this long.
@@ -235,7 +236,9 @@ impl<P: RebuildPort> Lifting<'_, '_, P> {
         if self.run.record.pauses_ms.is_empty() || self.run.record.ending.is_none() {
             return Ok(());
         }
-        let paused = self.run.port.paused_tables().await?;
+        let mut paused = self.run.port.paused_tables().await?;
+        // An old table may keep its pause after a failed audit.
+        paused.retain(|it| !it.table.contains(RETIRED_INFIX));
         // If another rebuild has the turn to pause, these tables may be its own. That rebuild then warns when it ends.
         if !paused.is_empty() && self.run.journal.turn().await?.1.is_none() {
             let resets = Mark::ALL.map(Mark::setting).join(", ");

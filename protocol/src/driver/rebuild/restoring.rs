@@ -3,6 +3,7 @@
 use super::fate::Fate;
 use super::settings::Change;
 use crate::observation::rebuild::{Server, Table, TableSnapshot};
+use crate::rebuild::block_numbers;
 use crate::record::rebuild::{Ending, Rebuild, Stage};
 use crate::sql::marks::Mark;
 
@@ -22,7 +23,11 @@ impl<'l> Restoring<'_, 'l> {
             Some(Ending::Switched { late_rows, .. }) => Some(late_rows.is_none()),
             _ => None,
         };
+        let is_own = |table: &Table| is_old(table) || record.uuids.new.contains(&table.uuid);
         let own = |table: &Table| match fate {
+            // An old table that has failed its audit keeps one mark, so that it does not expire. It may be an earlier rebuild's.
+            _ if is_old(table) && audit == Some(false) && !table.has(Mark::Numbering) => false,
+            _ if !is_own(table) && table.is_retired_from(&record.names.target) => false,
             _ if levels.iter().any(|level| level.contains(&table.name)) => false,
             Fate::Dispatched => self.is_new_target(table),
             Fate::Switched => !is_old(table) || audit.is_some(),
@@ -40,7 +45,6 @@ impl<'l> Restoring<'_, 'l> {
         }
         if record.ending.is_some() && fate != Fate::Dispatched && (fate != Fate::Switched || audit.is_some())
         {
-            let is_own = |table: &Table| is_old(table) || record.uuids.new.contains(&table.uuid);
             steps.push(self.changes(Mark::Hold, |table| is_own(table) && !self.is_new_target(table)));
             steps.push(self.changes(Mark::Numbering, |table| {
                 (is_own(table) || self.is_marked_source(table)) && !(is_old(table) && audit == Some(false))
@@ -69,7 +73,8 @@ impl<'l> Restoring<'_, 'l> {
         let is_clear =
             |server: &&Server| !is_dispatched || server.tables.iter().any(|table| self.is_new_target(table));
         let mut changes = Vec::new();
-        for server in self.snapshot.servers.iter().filter(is_clear) {
+        let can_change = |server: &&Server| mark != Mark::Numbering || block_numbers::can_be_altered(server);
+        for server in self.snapshot.servers.iter().filter(is_clear).filter(can_change) {
             for table in server.tables.iter().filter(|table| wanted(table)) {
                 // The publication knows the new table without these settings, so its own value has to wait.
                 let has_to_wait = is_dispatched && self.is_new_target(table);

@@ -13,17 +13,21 @@ use crate::types::identity::RETIRED_INFIX;
 const DEFINITION_BYTES_MAX: usize = 2_200;
 
 impl Table {
+    pub(crate) fn is_retired_from(&self, target: &str) -> bool {
+        self.name.table.starts_with(&format!("{target}{RETIRED_INFIX}"))
+    }
+
     /// Objects if this is the retired old table of an earlier rebuild whose check after the switch (the audit) has not passed. Such a
     /// table still has the rebuild's `enable_block_number_column` setting. Without this objection, a repeated rebuild would report
     /// success although rows may be missing (Y-8).
     pub fn failed_audit(&self, target: &str, cluster: &str) -> Option<String> {
-        let is_retired = self.name.table.starts_with(&format!("{target}{RETIRED_INFIX}"));
-        (is_retired && self.has(Mark::Numbering)).then(|| {
+        let mark = Mark::OF_AN_UNAUDITED_TABLE.into_iter().find(|mark| self.has(*mark))?;
+        self.is_retired_from(target).then(|| {
             format!(
                 "an earlier rebuild has not passed its audit, so its old table may have rows or changes that {target} lacks. \
                  Repeat them on {target}, and then run: ALTER TABLE {} RESET SETTING {};",
                 on_every_server(self, cluster),
-                Mark::Numbering.setting()
+                mark.setting()
             )
         })
     }

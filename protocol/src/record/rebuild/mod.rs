@@ -252,7 +252,7 @@ impl Ending {
                     "the table was switched, but the old one changed after the proof: {old_table} has {rows} rows that were not copied, or got a DELETE or an ALTER, or lost a part"
                 );
                 Rule::Y8.blocks(ErrorCode::IdentityDrift, message).remedied(
-                    "Repeat the change on the new table. The old one is kept until you run ALTER TABLE … RESET SETTING enable_block_number_column on it, on every replica.",
+                    "Repeat the change on the new table. The old one is kept until you run ALTER TABLE … RESET SETTING enable_block_number_column on it, on every replica. From ClickHouse 26.11, reset max_parts_in_total.",
                 )
             }
             Self::Failed { code, rule, message } => {

@@ -55,7 +55,10 @@ pub async fn separate_copies(s: &mut Stage) -> Result<()> {
 
     // Without a login, the command leaves the definition to the operator.
     s.grant_besides("--rebuild-creates").await?;
-    s.rebuild(json!({"candidate": null, "definition": {"engine": "ReplicatedMergeTree"}})).await?;
+    let mut object =
+        s.rebuild_manifest(&s.database, &json!({"definition": {"engine": "ReplicatedMergeTree"}}));
+    object["spec"].as_object_mut().unwrap().remove("candidate");
+    s.env.apply(&object).await?;
     let says = |status: &Value| status["conditions"].to_string().contains("each have a separate copy");
     s.rebuild_status(&s.database, "the separate copies", says).await?;
     s.cancel_rebuild().await?;

@@ -43,9 +43,7 @@ impl AskingOwner {
             return upkeep::next(pass, &self.slot, None, Some(gone), tick);
         }
         match placement::candidate_in_transition(&self.slot) {
-            Some(candidate) if gone == Some(true) => {
-                placement::begin(pass, Goal::Candidate(candidate))
-            }
+            Some(candidate) if gone == Some(true) => placement::begin(pass, Goal::Candidate(candidate)),
             _ if gone == Some(true) => ownership::may_take(pass, Some(self.slot), None, tick),
             _ => ownership::wait_for_holder(pass, &self.slot),
         }

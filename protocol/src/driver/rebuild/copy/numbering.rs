@@ -8,6 +8,7 @@ use crate::driver::rebuild::run::Run;
 use crate::driver::rebuild::settings;
 use crate::driver::rebuild::stop::{Step, waits};
 use crate::observation::rebuild::{Table, TableSnapshot};
+use crate::rebuild::block_numbers;
 use crate::rebuild::changes::void_all;
 use crate::rebuild::method::Method;
 use crate::rebuild::unit::Unit;
@@ -30,6 +31,9 @@ impl Numbering {
         method: &Method,
         snapshot: &TableSnapshot,
     ) -> Step<bool> {
+        if !snapshot.servers.iter().all(block_numbers::can_be_altered) {
+            return Ok(false);
+        }
         let pairs = Pair::all(&run.record.names, snapshot)?;
         let sources = Vec::from_iter(pairs.iter().flat_map(|pair| pair.sources(&run.record)));
         // The final comparison would catch rows with wrong block numbers, but only after the copy. Copying again costs the most
@@ -40,7 +44,7 @@ impl Numbering {
         let is_unmarked = |pair: &Pair<'_>| {
             pairs.iter().all(|it| it.group() != pair.group() || !it.tables.old.has(Mark::Numbering))
         };
-        if (is_trusted && sources.iter().any(|(_, table)| !is_numbered(table)))
+        if (is_trusted && sources.iter().any(|(_, table)| !table.is_numbered()))
             || pairs.iter().any(is_unmarked)
         {
             let all = 0..run.record.groups.len();
@@ -48,7 +52,7 @@ impl Numbering {
         }
         // The target gets our setting even if it has block numbers already. After the swap, that marks the old table as not yet
         // audited, so that it is not dropped as expired.
-        let is_due = |table: &Table| table.name == method.mapping.old.name || !is_numbered(table);
+        let is_due = |table: &Table| table.name == method.mapping.old.name || !table.is_numbered();
         let tables = sources.iter().copied().chain(pairs.iter().map(Pair::candidate));
         let tables = Vec::from_iter(tables.filter(|(_, table)| is_due(table)));
         if let Variant::Backfill(backfill) = &mut run.record.variant {
@@ -79,9 +83,4 @@ impl Numbering {
             Err(waits(Rule::Y2, message).into())
         })
     }
-}
-
-fn is_numbered(table: &Table) -> bool {
-    let own = Mark::Numbering.value_in(&table.engine_full);
-    table.has(Mark::Numbering) || own.is_some_and(|own| own == "1" || own == "true")
 }

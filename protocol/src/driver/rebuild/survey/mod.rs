@@ -35,7 +35,7 @@ use crate::rebuild::method::Method;
 use crate::rebuild::sources;
 use crate::rebuild::sources::Source;
 use crate::rebuild::storage::Storage;
-use crate::rebuild::{crowding, threads};
+use crate::rebuild::{block_numbers, crowding, threads};
 use crate::record::rebuild::{Backfilling, Rebalancing, Rebuild, Variant};
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
@@ -200,6 +200,7 @@ pub(super) async fn survey(
     let (threads, of_threads) = threads::choose(request.max_threads, &described.allowances, size.bytes);
     view.threads = (threads > 0).then_some(threads);
     method.adapt_to(&described.profiles, &described.newer_settings, threads);
+    method.track_parts_of(&block_numbers::unnumbered(&scene.snapshot));
     method.select(request.filter.as_ref())?;
     if !has_begun {
         filter::try_condition(port, &method, &copiers).await?;
