@@ -3,8 +3,8 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 use publication_protocol::authority::Now;
-use publication_protocol::identity::Random;
-use publication_protocol::ports::Environment;
+use publication_protocol::driver::ports::Environment;
+use publication_protocol::types::identity::Random;
 use rustix::time::{ClockId, clock_gettime};
 use std::time::{SystemTime, UNIX_EPOCH};
 

@@ -13,8 +13,10 @@ pub mod controller;
 mod environment;
 mod kubernetes;
 mod loader;
-mod planner;
-mod presentation;
+#[doc(hidden)]
+pub mod planner;
+#[doc(hidden)]
+pub mod presentation;
 pub mod receipts;
 mod released;
 mod telemetry;

@@ -7,9 +7,9 @@
 mod clickhouse_support;
 
 use publication_operator::clickhouse::{Connection, Endpoint, MemberCatalog};
-use publication_protocol::ports::Catalog;
-use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::rebuild::SnapshotRequest;
+use publication_protocol::driver::ports::Catalog;
+use publication_protocol::observation::rebuild::SnapshotRequest;
+use publication_protocol::sql::parse::TableName;
 use std::io::{BufWriter, Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::sync::Arc;

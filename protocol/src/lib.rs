@@ -1,15 +1,20 @@
 //! The publication protocol: what may be done, when, and what proves it. Pure and total: no I/O, no clock, no
 //! randomness, no SQL client; effects are asked for as values and performed by a thin shell over small ports.
 //!
+//! What is hidden from the documentation is for the operator only, and may change in any release.
+//!
 //! Rule ids (`A-1` … `M`) are those of the protocol's contract; a test names the rule it proves.
 #![warn(missing_docs, unreachable_pub)]
 
 // Each folder imports only from those above it; tests/layers.rs of the operator checks that.
-mod types;
+#[doc(hidden)]
+pub mod types;
 
-mod sql;
+#[doc(hidden)]
+pub mod sql;
 
-mod observation;
+#[doc(hidden)]
+pub mod observation;
 
 pub mod record;
 
@@ -17,11 +22,13 @@ pub mod authority;
 
 pub mod admission;
 
-mod strategy;
+#[doc(hidden)]
+pub mod strategy;
 
 pub mod placement;
 
-mod rebuild;
+#[doc(hidden)]
+pub mod rebuild;
 
 pub mod verdict;
 
@@ -32,8 +39,6 @@ pub mod driver;
 #[cfg(test)]
 mod model;
 mod released;
-#[doc(hidden)]
-pub mod unstable;
 
 pub use driver::repair;
 pub use observation::database;

@@ -7,13 +7,12 @@ use crate::support::ports::Worker;
 use crate::support::proof::{number, on_every_core, write};
 use crate::support::run::{begin, poll, until_quiet, until_quiet_with};
 use crate::support::world::{Execution, Fault, World};
-use publication_protocol::classify::Classification;
-use publication_protocol::code::ErrorCode;
-use publication_protocol::driver::Memory;
-use publication_protocol::driver::{End, Report};
-use publication_protocol::intent::Intent;
-use publication_protocol::limits::Deadlines;
-use publication_protocol::phase::Phase;
+use publication_protocol::driver::intent::Intent;
+use publication_protocol::driver::{End, Memory, Report};
+use publication_protocol::strategy::exchange::classify::Classification;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::limits::Deadlines;
+use publication_protocol::types::phase::Phase;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 /// With a short statement timeout: the visibility wait is then 46 s, which saves passes of virtual time.

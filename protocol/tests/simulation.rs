@@ -71,7 +71,7 @@ fn seeded_transitions_keep_every_row_and_come_to_rest() {
 
 /// A simulation that never gets anywhere proves nothing.
 fn everything_was_reached(total: &Stats) {
-    use publication_protocol::phase::Phase;
+    use publication_protocol::types::phase::Phase;
     let mut wanted: Vec<String> = Phase::ALL.iter().map(|phase| format!("phase {phase}")).collect();
     wanted.extend(
         [

@@ -6,8 +6,8 @@ use super::{
 };
 use kube::ResourceExt;
 use kube::runtime::reflector::ObjectRef;
-use publication_protocol::canonical::Canonical;
-use publication_protocol::identity::RootId;
+use publication_protocol::types::canonical::Canonical;
+use publication_protocol::types::identity::RootId;
 
 impl ClusterPublicationStatus {
     pub(crate) fn is_in(&self, phase: Phase) -> bool {
@@ -63,7 +63,7 @@ impl ClusterPublication {
     /// Admission has refused the candidate, and still looks at it.
     pub(crate) fn has_invalid_candidate(&self) -> bool {
         let error = self.status.as_ref().and_then(|status| status.error.as_ref());
-        let code = publication_protocol::code::ErrorCode::CandidateInvalid.as_str();
+        let code = publication_protocol::types::code::ErrorCode::CandidateInvalid.as_str();
         !self.is_finished() && !self.holds_slot() && error.is_some_and(|error| error.code == code)
     }
 
@@ -132,7 +132,7 @@ impl ExtendedCluster {
 }
 
 /// The record's phase as `status.phase`, events, logs and metrics show it.
-pub(crate) fn phase_name(phase: publication_protocol::phase::Phase) -> String {
+pub(crate) fn phase_name(phase: publication_protocol::types::phase::Phase) -> String {
     phase
         .as_str()
         .split('_')

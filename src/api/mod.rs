@@ -7,7 +7,7 @@
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::CustomResourceExt;
-use publication_protocol::canonical::Canonical;
+use publication_protocol::types::canonical::Canonical;
 
 mod extended;
 mod lifecycle;

@@ -1,9 +1,9 @@
 //! What may stand as a condition's reason: the only way to one, so that `explain` (docs/reference/status.md) knows them all.
 
-use publication_protocol::classify::{Cause, Classification, CleanupBlock};
-use publication_protocol::code::ErrorCode;
-use publication_protocol::diagnose::StuckCause;
-use publication_protocol::unstable::FindingCause;
+use publication_protocol::driver::diagnose::StuckCause;
+use publication_protocol::strategy::exchange::classify::{Cause, Classification, CleanupBlock};
+use publication_protocol::types::cause::FindingCause;
+use publication_protocol::types::code::ErrorCode;
 use std::collections::BTreeSet;
 use std::fmt;
 use strum::{IntoStaticStr, VariantArray};

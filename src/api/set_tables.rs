@@ -11,7 +11,7 @@ use super::{
 use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::Resource;
-use publication_protocol::canonical::Canonical;
+use publication_protocol::types::canonical::Canonical;
 use serde_json::json;
 
 /// The UID of the set and the table's index, if this is the UID of a set's table.

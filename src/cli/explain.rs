@@ -7,7 +7,7 @@ use super::{printed, rules, words};
 use crate::presentation::pages::{self, closest, meaning, page};
 use crate::presentation::text::columns;
 use clap::Args as ClapArgs;
-use publication_protocol::code::ErrorCode;
+use publication_protocol::types::code::ErrorCode;
 use serde::Serialize;
 use std::process::ExitCode;
 

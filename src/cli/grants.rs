@@ -15,12 +15,12 @@ use crate::cluster_access::{no_cluster, scope, scopes};
 use crate::presentation::text::wrapped;
 use clap::Args as ClapArgs;
 use kube::{Api, Client};
-use publication_protocol::facade::FACADE_TABLE;
+use publication_protocol::admission::preflight::rights::{DatabaseScope, Grantee, Right, statements};
+use publication_protocol::authority::control_table::FACADE_TABLE;
 use publication_protocol::placement;
-use publication_protocol::preflight::rights::{DatabaseScope, Grantee, Right, statements};
-use publication_protocol::quoting::identifier;
-use publication_protocol::rule::Rule;
-use publication_protocol::sqltext::TableName;
+use publication_protocol::sql::parse::TableName;
+use publication_protocol::sql::quoting::identifier;
+use publication_protocol::types::rule::Rule;
 use serde::Serialize;
 use std::process::ExitCode;
 

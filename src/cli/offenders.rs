@@ -2,7 +2,7 @@
 
 use crate::api::{Check, ExtendedPublication};
 use kube::{Api, Client};
-use publication_protocol::quoting::{identifier, literal};
+use publication_protocol::sql::quoting::{identifier, literal};
 
 /// A section for each `unique` and `notNull` check that found rows; empty if there is none or the object cannot be read.
 /// `shards` is the cluster, if the candidate is known to be sharded.

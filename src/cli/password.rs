@@ -1,8 +1,8 @@
 //! Generates passwords, and writes the CREATE USER statement that stores one as a hash.
 
 use crate::environment::System;
-use publication_protocol::ports::Environment;
-use publication_protocol::quoting::{identifier, literal};
+use publication_protocol::driver::ports::Environment;
+use publication_protocol::sql::quoting::{identifier, literal};
 use sha2::{Digest, Sha256};
 
 fn hex(bytes: &[u8]) -> String {

@@ -7,7 +7,7 @@ use crate::cluster_access::credentials::connect_as_caller;
 use crate::planner::{Answer, said, time_limit};
 use kube::api::{DeleteParams, PostParams};
 use kube::{Api, Client};
-use publication_protocol::code::ErrorCode;
+use publication_protocol::types::code::ErrorCode;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::time::Duration;

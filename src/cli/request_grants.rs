@@ -4,10 +4,10 @@ use super::grant_statement::{NO_PREFIXES, Reason, Statement};
 use crate::api::{AccessRule, ExtendedCluster};
 use crate::clickhouse::sql;
 use crate::cluster_access::scope;
-use publication_protocol::preflight::rights::{Grantee, Right, statements};
-use publication_protocol::quoting::identifier;
-use publication_protocol::rule::Rule;
-use publication_protocol::sqltext::TableName;
+use publication_protocol::admission::preflight::rights::{Grantee, Right, statements};
+use publication_protocol::sql::parse::TableName;
+use publication_protocol::sql::quoting::identifier;
+use publication_protocol::types::rule::Rule;
 
 /// The operator's rights on a request table: each with the groups that include it, and what it is for.
 pub(super) const OPERATOR: [(&str, &[&str], &str); 4] = [

@@ -11,7 +11,7 @@ use crate::environment::kube_now;
 use crate::presentation::text::columns;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
-use publication_protocol::unstable::FindingCause;
+use publication_protocol::types::cause::FindingCause;
 use serde::Serialize;
 use std::collections::BTreeSet;
 use std::process::ExitCode;

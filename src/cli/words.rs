@@ -1,7 +1,7 @@
 //! docs/reference/status.md and the causes of docs/operations/troubleshooting.md, inside the binary: what a status says and is no error code.
 
 use crate::presentation::pages::{find as code, plain};
-use publication_protocol::code::ErrorCode;
+use publication_protocol::types::code::ErrorCode;
 
 const PAGES: [&str; 2] = [
     include_str!("../../docs/reference/status.md"),

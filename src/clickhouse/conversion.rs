@@ -1,9 +1,9 @@
 //! What an INSERT does to a value whose type is not that of its column. ClickHouse wraps, clamps or blanks such a value
 //! without an error, so the load tests each one itself.
 
-use publication_protocol::quoting::{identifier, literal};
-use publication_protocol::unstable::data_type::{Kind, Type, named};
-use publication_protocol::unstable::unquoted;
+use publication_protocol::sql::data_type::{Kind, Type, named};
+use publication_protocol::sql::lexer::unquoted;
+use publication_protocol::sql::quoting::{identifier, literal};
 
 /// How the values of one column are converted.
 #[derive(Debug, Default)]

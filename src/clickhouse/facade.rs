@@ -1,9 +1,9 @@
 //! B-5: the control table's definition, as a server prints it.
 
 use crate::clickhouse::sql;
-use publication_protocol::facade::FacadeTable;
-use publication_protocol::identity::RootId;
-use publication_protocol::sqltext::{Token, fingerprint, parenthesised, table_elements, tokenize};
+use publication_protocol::authority::control_table::FacadeTable;
+use publication_protocol::sql::parse::{Token, fingerprint, parenthesised, table_elements, tokenize};
+use publication_protocol::types::identity::RootId;
 
 /// A table with the facade's name and engine.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -6,7 +6,8 @@
 //! was running too many queries, or had closed an idle connection.
 
 mod authority;
-pub(crate) mod catalog;
+#[doc(hidden)]
+pub mod catalog;
 pub(crate) mod conversion;
 pub(crate) mod ddl;
 mod facade;
@@ -17,7 +18,8 @@ pub mod rows;
 pub mod scratch;
 pub mod sql;
 mod stack;
-pub(crate) mod transport;
+#[doc(hidden)]
+pub mod transport;
 pub(crate) mod workload;
 
 pub use crate::released::clickhouse::*;

@@ -7,12 +7,12 @@ use super::transport::Endpoint;
 use super::transport::ask::From;
 use super::transport::connection::Connection;
 use futures::future::try_join_all;
-use publication_protocol::admission::read_failure;
-use publication_protocol::finding::Finding;
-use publication_protocol::generation::{Replication, TableFact, TableRow, table_fact};
-use publication_protocol::identity::ServerUuid;
-use publication_protocol::ports::ReadFailure;
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::generation::{Replication, TableFact, TableRow, table_fact};
+use publication_protocol::observation::unread::read_failure;
 use publication_protocol::record::{Extension, Record, Slot};
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::identity::ServerUuid;
 use std::collections::BTreeMap;
 
 /// So many records of the largest size fit one response.

@@ -7,9 +7,9 @@ use super::transport::connection::Connection;
 use super::transport::error::read_failure;
 use super::transport::{Answer, Endpoint, settings};
 use clickhouse::Row;
-use publication_protocol::canonical::Digest;
-use publication_protocol::ports::ReadFailure;
-use publication_protocol::sqltext::TableName;
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::sql::parse::TableName;
+use publication_protocol::types::canonical::Digest;
 use serde::Deserialize;
 use std::sync::Arc;
 

@@ -8,8 +8,8 @@ use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::ask::From;
 use crate::clickhouse::transport::connection::Connection;
 use publication_protocol::authority::{Mutation, MutationAnswer};
-use publication_protocol::identity::{CorrelationToken, ServerUuid};
-use publication_protocol::ports::ReadFailure;
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::types::identity::{CorrelationToken, ServerUuid};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

@@ -7,9 +7,9 @@ use super::rows::rows;
 use super::sql::{self, Inner, Sql};
 use super::transport::Endpoint;
 use super::transport::connection::Connection;
-use publication_protocol::identity::ServerUuid;
-use publication_protocol::ports::{ReadFailure, Silence};
-use publication_protocol::unstable::server_error::TOO_MANY_ROWS_OR_BYTES;
+use publication_protocol::observation::failure::{ReadFailure, Silence};
+use publication_protocol::types::identity::ServerUuid;
+use publication_protocol::types::server_error::TOO_MANY_ROWS_OR_BYTES;
 use serde::de::DeserializeOwned;
 use std::collections::VecDeque;
 

@@ -5,10 +5,10 @@ use super::sql::{Inner, workload as sql};
 use super::stack::Stack;
 use super::transport::Endpoint;
 use super::transport::connection::Connection;
-use publication_protocol::admission::read_failure;
-use publication_protocol::finding::Finding;
-use publication_protocol::ports::ReadFailure;
-use publication_protocol::unstable::rebuild::{Scheduler, Traffic};
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::unread::read_failure;
+use publication_protocol::rebuild::workload::{Scheduler, Traffic};
+use publication_protocol::types::finding::Finding;
 
 /// What one server has, without anything about the operator's users.
 pub(crate) async fn scheduler(

@@ -12,11 +12,11 @@ use kube::{Client, ResourceExt};
 use publication_protocol::admission::checks::{
     ApprovalNeed, Check, CheckTerms, Job, Measurement, Test, Unmeasured,
 };
-use publication_protocol::canonical::Digest;
-use publication_protocol::code::ErrorCode;
-use publication_protocol::finding::Finding;
 use publication_protocol::record::{Approval, CheckKind};
-use publication_protocol::rule::Rule;
+use publication_protocol::types::canonical::Digest;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::rule::Rule;
 use std::sync::Arc;
 use std::time::Duration;
 

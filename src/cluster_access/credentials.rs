@@ -8,11 +8,11 @@ use crate::clickhouse::{
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use kube::{Api, Client, ResourceExt};
-use publication_protocol::code::ErrorCode;
-use publication_protocol::finding::Finding;
-use publication_protocol::inventory::ClusterRow;
-use publication_protocol::limits::Deadlines;
-use publication_protocol::rule::Rule;
+use publication_protocol::observation::inventory::ClusterRow;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::limits::Deadlines;
+use publication_protocol::types::rule::Rule;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tracing::instrument::WithSubscriber;

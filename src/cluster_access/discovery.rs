@@ -5,13 +5,13 @@
 use crate::api::{Discovery, ExtendedCluster, MemberStatus};
 use crate::clickhouse::catalog::survey::Surveyor;
 use crate::clickhouse::{Connection, Endpoint};
-use publication_protocol::admission::read_failure;
-use publication_protocol::code::ErrorCode;
-use publication_protocol::finding::Finding;
-use publication_protocol::inventory::{ClusterRow, row_name};
-use publication_protocol::limits::MEMBERS_MAX;
-use publication_protocol::ports::ReadFailure;
-use publication_protocol::rule::Rule;
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::inventory::{ClusterRow, row_name};
+use publication_protocol::observation::unread::read_failure;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::limits::MEMBERS_MAX;
+use publication_protocol::types::rule::Rule;
 use std::net::Ipv6Addr;
 
 const HOST: &str = "{host}";

@@ -4,15 +4,16 @@
 use crate::api::PublicationCluster;
 use crate::clickhouse::catalog::probe::ServerProbe;
 use publication_protocol::admission::inventory;
-use publication_protocol::code::ErrorCode;
-use publication_protocol::database::is_replicated;
-use publication_protocol::facade::FacadeFact;
-use publication_protocol::finding::Finding;
-use publication_protocol::inventory::{Inventory, row_name};
-use publication_protocol::ports::{MemberAnswer, MembersAnswer, MembersAsk, ReadFailure, Scope};
-use publication_protocol::preflight::{ENTRY_FORMAT_MIN, old_entries, versions};
-use publication_protocol::remedies;
-use publication_protocol::rule::Rule;
+use publication_protocol::admission::preflight::{ENTRY_FORMAT_MIN, old_entries, versions};
+use publication_protocol::authority::control_table::FacadeFact;
+use publication_protocol::observation::database::is_replicated;
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::inventory::{Inventory, row_name};
+use publication_protocol::observation::members::{MemberAnswer, MembersAnswer, MembersAsk, Scope};
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::remedies;
+use publication_protocol::types::rule::Rule;
 use std::collections::BTreeMap;
 
 /// How a server is named to people: by the row of the cluster that it takes for its own.
@@ -203,9 +204,9 @@ pub(crate) fn facade_facts(control_database: &str, servers: &[ServerProbe]) -> V
 #[cfg(test)]
 mod tests {
     use super::*;
-    use publication_protocol::finding::Severity;
-    use publication_protocol::identity::ServerUuid;
-    use publication_protocol::inventory::ClusterRow;
+    use publication_protocol::observation::inventory::ClusterRow;
+    use publication_protocol::types::finding::Severity;
+    use publication_protocol::types::identity::ServerUuid;
 
     fn cluster() -> PublicationCluster {
         let spec = serde_json::json!({

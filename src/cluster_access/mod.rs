@@ -24,18 +24,18 @@ use crate::api::{
 use credentials::deadlines;
 use k8s_openapi::api::core::v1::Namespace;
 use kube::{Api, Client, ResourceExt};
-use publication_protocol::code::ErrorCode;
-use publication_protocol::finding::Finding;
-use publication_protocol::identity::{
+use publication_protocol::admission::preflight::rights::DatabaseScope;
+use publication_protocol::admission::preflight::{Accepted, DependentKind};
+use publication_protocol::driver::intent::Intent;
+use publication_protocol::record::Owner;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::identity::{
     Invocation, NameError, Names, PARTITION_INFIX, RootId, RowExpectation, TableUuid, operation_id,
     plan_digest,
 };
-use publication_protocol::intent::Intent;
-use publication_protocol::preflight::rights::DatabaseScope;
-use publication_protocol::preflight::{Accepted, DependentKind};
-use publication_protocol::record::Owner;
-use publication_protocol::remedies::SEE_CLUSTER;
-use publication_protocol::rule::Rule;
+use publication_protocol::types::remedies::SEE_CLUSTER;
+use publication_protocol::types::rule::Rule;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Longest `spec.invocationId`: in characters as the schema counts them, and in bytes.

@@ -3,14 +3,14 @@
 use super::root;
 use crate::api::{PublicationCluster, TablePlacement};
 use kube::ResourceExt;
-use publication_protocol::adjudicate::SlotName;
-use publication_protocol::code::ErrorCode;
-use publication_protocol::driver::placement::{Goal, Request};
-use publication_protocol::finding::{Finding, Severity};
-use publication_protocol::identity::RootId;
-use publication_protocol::placement::Wish;
+use publication_protocol::driver::placement::Request;
+use publication_protocol::driver::verdict::SlotName;
+use publication_protocol::placement::{Goal, Wish};
 use publication_protocol::record::Owner;
-use publication_protocol::rule::Rule;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::{Finding, Severity};
+use publication_protocol::types::identity::RootId;
+use publication_protocol::types::rule::Rule;
 
 /// What the object asks for now. One that is being deleted only asks to end its transition.
 pub(crate) fn request(

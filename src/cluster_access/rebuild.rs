@@ -13,15 +13,18 @@ use crate::clickhouse::rebuild::Servers;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use kube::runtime::reflector::ObjectRef;
 use kube::{Client, ResourceExt};
-use publication_protocol::canonical::{Canonical, Digest};
-use publication_protocol::code::ErrorCode;
-use publication_protocol::finding::Finding;
-use publication_protocol::identity::{CANDIDATE_INFIX, RootId, ServerUuid};
-use publication_protocol::ports::ControlTable;
+use publication_protocol::driver::ports::ControlTable;
+use publication_protocol::driver::rebuild::{Readiness, Request, Wish};
+use publication_protocol::rebuild::redesign::Redesign;
+use publication_protocol::rebuild::risk::Risk;
 use publication_protocol::record::Owner;
-use publication_protocol::rule::Rule;
-use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::rebuild::{Readiness, Rebuild, Redesign, Request, Risk, Variant, Wish};
+use publication_protocol::record::rebuild::{Rebuild, Variant};
+use publication_protocol::sql::parse::TableName;
+use publication_protocol::types::canonical::{Canonical, Digest};
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::identity::{CANDIDATE_INFIX, RootId, ServerUuid};
+use publication_protocol::types::rule::Rule;
 use serde_json::json;
 use std::collections::BTreeSet;
 
@@ -258,7 +261,7 @@ pub(crate) async fn stored(
 ) -> Result<Option<publication_protocol::record::RawRow>, Finding> {
     let read = control.read_all(key).await;
     if let Some((endpoint, failure)) = read.failures.first().filter(|_| read.rows.is_empty()) {
-        return Err(publication_protocol::admission::read_failure(endpoint, *failure));
+        return Err(publication_protocol::observation::unread::read_failure(endpoint, *failure));
     }
     let rows = read.rows.into_iter().filter_map(|(_, row): (ServerUuid, _)| row);
     Ok(rows.max_by_key(|found| found.version).map(|found| found.row))

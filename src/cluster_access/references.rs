@@ -2,13 +2,13 @@
 
 use crate::api::{self, ExtendedPublication};
 use publication_protocol::admission::references::{KEY_COLUMNS_MAX, REFERENCES_MAX};
-use publication_protocol::code::ErrorCode;
-use publication_protocol::finding::Finding;
-use publication_protocol::identity::Names;
-use publication_protocol::limits::NAME_BYTES_MAX;
 use publication_protocol::record::Reference;
-use publication_protocol::rule::Rule;
-use publication_protocol::sqltext::TableName;
+use publication_protocol::sql::parse::TableName;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::identity::Names;
+use publication_protocol::types::limits::NAME_BYTES_MAX;
+use publication_protocol::types::rule::Rule;
 
 /// The references of a spec. This repeats the CRD's rules, for `plan`.
 pub(super) fn declared(object: &ExtendedPublication) -> Result<Option<Vec<Reference>>, Finding> {

@@ -3,12 +3,12 @@
 use crate::api::{AccessAdditions, ExtendedPublication, PartitionId, RETAIN_SECONDS_MAX, RetainedStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
-use publication_protocol::canonical::Digest;
-use publication_protocol::code::ErrorCode;
-use publication_protocol::finding::Finding;
-use publication_protocol::limits::RETAINED_MAX;
 use publication_protocol::record::{Extension, Record, Retained, Retention};
-use publication_protocol::rule::Rule;
+use publication_protocol::types::canonical::Digest;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::limits::RETAINED_MAX;
+use publication_protocol::types::rule::Rule;
 
 /// The object's own `retain`, or else the longest default of the access entries that admit it.
 pub(super) fn asked(object: &ExtendedPublication, entries: &[&AccessAdditions]) -> Retention {

@@ -1,10 +1,10 @@
 //! S-1: what a PublicationSet can have wrong beyond its single tables.
 
 use crate::api::{ExtendedSet, SetTable};
-use publication_protocol::code::ErrorCode;
-use publication_protocol::finding::Finding;
-use publication_protocol::identity::Names;
-use publication_protocol::rule::Rule;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::identity::Names;
+use publication_protocol::types::rule::Rule;
 
 /// It needs no cluster, so `plan` and the operator can ask first.
 pub(crate) fn check(set: &ExtendedSet) -> Result<(), Finding> {

@@ -2,10 +2,10 @@
 
 use crate::api::{ConditionType, PublicationClusterStatus, Word, is_true};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
-use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::bootstrap::Stage;
-use publication_protocol::finding::Finding;
-use publication_protocol::rule::Rule;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::rule::Rule;
 
 /// B-4, B-6: the reason of `FacadeReady` records how far the bootstrap has got.
 pub(crate) fn stage(status: &PublicationClusterStatus) -> Stage {

@@ -7,10 +7,10 @@ use crate::api::{
 use kube::ResourceExt;
 use publication_protocol::admission::Terms;
 use publication_protocol::admission::partitions::PartitionTerms;
-use publication_protocol::canonical::{Canonical, Digest};
-use publication_protocol::code::ErrorCode;
-use publication_protocol::finding::Finding;
-use publication_protocol::rule::Rule;
+use publication_protocol::types::canonical::{Canonical, Digest};
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::rule::Rule;
 
 /// What the object and its cluster ask for beyond the intent. `entries` are the entries of `spec.access` that admit the
 /// object, in their order.

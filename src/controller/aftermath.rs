@@ -7,10 +7,10 @@ use crate::kubernetes::events::{self, event};
 use k8s_openapi::api::core::v1::ObjectReference;
 use kube::runtime::events::{EventType, Recorder};
 use publication_protocol::driver::{End, Report};
-use publication_protocol::finding::{Finding, Severity};
 use publication_protocol::record::Extension;
-use publication_protocol::rule::Rule;
-use publication_protocol::sqltext::TableName;
+use publication_protocol::sql::parse::TableName;
+use publication_protocol::types::finding::{Finding, Severity};
+use publication_protocol::types::rule::Rule;
 
 /// Whether the target may have other rows than its dictionaries. A cleanup can stay blocked for long, so they do not wait for it.
 pub(super) fn is_due(report: &Report, was_blocked: bool) -> bool {

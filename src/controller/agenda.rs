@@ -6,7 +6,7 @@ use crate::environment::now;
 use crate::kubernetes::conditions::Conditions;
 use kube::runtime::reflector::ObjectRef;
 use parking_lot::Mutex;
-use publication_protocol::finding::Finding;
+use publication_protocol::types::finding::Finding;
 use tokio::sync::{Notify, watch};
 
 /// A status has room for 16 conditions.

@@ -7,14 +7,14 @@ use super::verdict::reconcile as verdict;
 use crate::api::{ClusterPublication, PublicationCluster, PublicationVerdict};
 use crate::build::{CANDIDATE, TARGET, record_in};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use publication_protocol::adjudicate::Outcome;
-use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::bootstrap::Progress;
+use publication_protocol::driver::verdict::Outcome;
 use publication_protocol::driver::{End, Held, Report, Requeue};
-use publication_protocol::finding::Finding;
-use publication_protocol::phase::Phase;
 use publication_protocol::record::Slot;
-use publication_protocol::replica::MemberState;
+use publication_protocol::strategy::exchange::replica::MemberState;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::phase::Phase;
 use serde_json::{Value, json};
 
 const AT: &str = "1970-01-01T00:01:40Z";
@@ -164,7 +164,7 @@ fn placements() {
 
 #[test]
 fn rebuilds() {
-    use publication_protocol::unstable::rebuild::{Report, View};
+    use publication_protocol::driver::rebuild::{Report, View};
     let view = |stage: &str, ending: Value| {
         let record = json!({
             "owner": record_in(Phase::Prepared, 2).payload.owner, "names": record_in(Phase::Prepared, 2).payload.names,

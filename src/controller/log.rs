@@ -4,7 +4,7 @@
 
 use crate::api::{PublicationCluster, PublicationVerdict};
 use kube::ResourceExt;
-use publication_protocol::finding::Finding;
+use publication_protocol::types::finding::Finding;
 use tracing::{Span, error_span, info, warn};
 
 // Spans are of the highest level: no filter that shows a line hides what the line is about. In JSON `name` is the span's.

@@ -4,7 +4,8 @@ use super::shared::Shared;
 use crate::kubernetes::events::{self, event};
 use k8s_openapi::api::core::v1::ObjectReference;
 use kube::runtime::events::{EventType, Recorder};
-use publication_protocol::repair::{Direction, Orderer, Progress};
+use publication_protocol::driver::repair::Progress;
+use publication_protocol::record::{Direction, Orderer};
 
 /// What a repair does, and who asked for it.
 pub(crate) fn doing(direction: Direction, by: Orderer) -> String {

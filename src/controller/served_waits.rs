@@ -5,7 +5,7 @@ use crate::api::ExtendedCluster;
 use crate::environment::now;
 use kube::runtime::reflector::ObjectRef;
 use parking_lot::Mutex;
-use publication_protocol::adjudicate::Waits;
+use publication_protocol::driver::verdict::Waits;
 use publication_protocol::record::Record;
 use std::collections::HashMap;
 

@@ -60,7 +60,7 @@ pub(crate) fn change(change: &Change, room: Room) -> ChangeStatus {
 
 /// A column's name can be anything.
 fn line(text: &str, bytes_max: usize) -> String {
-    cut(&publication_protocol::sqltext::printable(text, 4 * bytes_max), bytes_max)
+    cut(&publication_protocol::types::text::printable(text, 4 * bytes_max), bytes_max)
 }
 
 fn signed(count: u64) -> i64 {

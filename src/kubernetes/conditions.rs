@@ -5,8 +5,8 @@ use super::room::Room;
 pub(crate) use crate::api::is_true;
 use crate::api::{ConditionType, Reason, Word};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
-use publication_protocol::finding::Finding;
-use publication_protocol::rule::Rule;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::rule::Rule;
 
 /// Conditions being rewritten: what is not set again is dropped.
 #[derive(Debug)]
@@ -155,8 +155,9 @@ mod tests {
     // proves: N-3
     #[test]
     fn a_later_warning_is_added_once_to_those_of_the_admission() {
-        let warning =
-            |text| [Finding::warn(publication_protocol::code::ErrorCode::DependentsPresent, "N-3", text)];
+        let warning = |text| {
+            [Finding::warn(publication_protocol::types::code::ErrorCode::DependentsPresent, "N-3", text)]
+        };
         let mut old = Vec::new();
         for text in ["a view", "a writer", "a writer"] {
             let mut next = Conditions::new(&old, Some(1), Time(k8s_openapi::jiff::Timestamp::UNIX_EPOCH));

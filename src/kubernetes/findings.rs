@@ -2,9 +2,9 @@
 
 use super::conditions::cut;
 use crate::api::{ClusterPublicationStatus, Outcome};
-use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::End;
-use publication_protocol::finding::Finding;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Finding;
 
 /// The first finding's code, with everything that was found under it. Whole messages only; what does not fit is counted.
 pub(crate) fn told(findings: &[Finding], bytes_max: usize) -> Option<(ErrorCode, String)> {

@@ -3,9 +3,9 @@
 use crate::environment::now;
 use kube::ResourceExt;
 use parking_lot::Mutex;
-use publication_protocol::code::ErrorCode;
-use publication_protocol::finding::Finding;
-use publication_protocol::rule::Rule;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::rule::Rule;
 use std::collections::HashMap;
 use std::time::Duration;
 

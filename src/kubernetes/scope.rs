@@ -2,9 +2,9 @@
 
 use k8s_openapi::NamespaceResourceScope;
 use kube::{Api, Client, Resource};
-use publication_protocol::code::ErrorCode;
-use publication_protocol::finding::Finding;
-use publication_protocol::rule::Rule;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::rule::Rule;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;

@@ -2,7 +2,7 @@
 
 use crate::api::ExtendedCluster;
 use kube::runtime::reflector::ObjectRef;
-use publication_protocol::identity::RootId;
+use publication_protocol::types::identity::RootId;
 use serde_json::Value;
 
 /// Such a publication authorises nothing, but it still protects its cluster and shows that a control table existed.

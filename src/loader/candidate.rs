@@ -5,10 +5,10 @@ use super::order::Sorting;
 use super::session::{only_on, text};
 use super::target::{Replica, columns, groups, replicas};
 use super::{Error, Query, Result, Route, Session, Target, Upload};
-use publication_protocol::quoting::{identifier, literal};
-use publication_protocol::unstable::Engine;
-use publication_protocol::unstable::Shape;
-use publication_protocol::unstable::server_error::{CANNOT_GET_CREATE_TABLE_QUERY, UNKNOWN_TABLE};
+use publication_protocol::sql::engine::Engine;
+use publication_protocol::sql::quoting::{identifier, literal};
+use publication_protocol::sql::shape::Shape;
+use publication_protocol::types::server_error::{CANNOT_GET_CREATE_TABLE_QUERY, UNKNOWN_TABLE};
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 

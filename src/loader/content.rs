@@ -2,7 +2,7 @@
 
 use super::target::{groups, replicas};
 use super::{Error, Result, Session, Target};
-use publication_protocol::quoting::literal;
+use publication_protocol::sql::quoting::literal;
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,12 +1,12 @@
 //! The target's definition, and how to create a true copy of it.
 
 use super::{Error, Result, Session, Target};
-use publication_protocol::generation::{Replication, TableRow, identify};
-use publication_protocol::quoting::{identifier, literal};
-use publication_protocol::unstable::Engine;
-use publication_protocol::unstable::Shape;
-use publication_protocol::unstable::data_type::{Kind, Type};
-use publication_protocol::unstable::{from_first_bracket, outer_parts};
+use publication_protocol::observation::generation::{Replication, TableRow, identify};
+use publication_protocol::sql::data_type::{Kind, Type};
+use publication_protocol::sql::engine::Engine;
+use publication_protocol::sql::lexer::{from_first_bracket, outer_parts};
+use publication_protocol::sql::quoting::{identifier, literal};
+use publication_protocol::sql::shape::Shape;
 use serde::Deserialize;
 
 /// What the server prints for a secret, such as the key of an inline disk.

@@ -7,9 +7,9 @@ use super::distributed::{self, Distributed};
 use super::sources::explain;
 use super::target::Column;
 use super::{Error, Field, Query, Result, Session, Target};
-use publication_protocol::quoting::{identifier, literal};
-use publication_protocol::unstable::Engine;
-use publication_protocol::unstable::{bracketed, has_name};
+use publication_protocol::sql::engine::Engine;
+use publication_protocol::sql::lexer::{bracketed, has_name};
+use publication_protocol::sql::quoting::{identifier, literal};
 
 const REPLICATED: &str = "Replicated";
 

@@ -6,9 +6,9 @@ use super::design::expression;
 use super::evolution::wider;
 use super::target::{Column, columns, groups, replicas};
 use super::{Error, Result, Session, Target};
-use publication_protocol::quoting::{identifier, literal};
-use publication_protocol::unstable::Engine;
-use publication_protocol::unstable::has_name;
+use publication_protocol::sql::engine::Engine;
+use publication_protocol::sql::lexer::has_name;
+use publication_protocol::sql::quoting::{identifier, literal};
 use serde::Deserialize;
 
 pub(super) struct Distributed {

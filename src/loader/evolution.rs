@@ -5,8 +5,8 @@
 use super::distributed;
 use super::target::Column;
 use super::{Error, Field, Result, Session, Target};
-use publication_protocol::quoting::identifier;
-use publication_protocol::unstable::data_type::{Kind, Type, named};
+use publication_protocol::sql::data_type::{Kind, Type, named};
+use publication_protocol::sql::quoting::identifier;
 
 /// Makes the target's columns hold these, and gives the difference in words. Creates nothing yet.
 pub(crate) async fn evolve(session: &Session, target: &mut Target, fields: &[Field]) -> Result<Vec<String>> {

@@ -5,8 +5,8 @@
 use super::definition::Definition;
 use super::target::Column;
 use super::{Error, Query, Result, Session, Target};
-use publication_protocol::quoting::{identifier, literal};
-use publication_protocol::unstable::{has_name, split_arguments};
+use publication_protocol::sql::lexer::{has_name, split_arguments};
+use publication_protocol::sql::quoting::{identifier, literal};
 
 /// The sort spills to disk. The query's own settings override these.
 const SPILLING: [(&str, &str); 3] = [

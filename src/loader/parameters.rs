@@ -1,7 +1,7 @@
 //! Values for the `{name:Type}` placeholders of a query. The server substitutes them, so they never become SQL text.
 
 use super::{Error, Result, Session};
-use publication_protocol::unstable::data_type::{Kind, Type};
+use publication_protocol::sql::data_type::{Kind, Type};
 use std::collections::BTreeMap;
 
 /// The server reads values of these types as they are, and all others as a field of TSV.

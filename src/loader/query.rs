@@ -5,9 +5,9 @@ use super::statement::Statement;
 use super::target::Column;
 use super::{Error, Field, Result, Session, Target, Upload};
 use crate::clickhouse::conversion::Conversion;
-use publication_protocol::quoting::{identifier, literal};
-use publication_protocol::unstable::data_type::{Kind, Type};
-use publication_protocol::unstable::has_name;
+use publication_protocol::sql::data_type::{Kind, Type};
+use publication_protocol::sql::lexer::has_name;
+use publication_protocol::sql::quoting::{identifier, literal};
 
 pub(crate) struct Query {
     pub(super) statement: Statement,

@@ -2,10 +2,13 @@
 
 use super::definition::Definition;
 use super::{Error, Result, Session, Target};
-use publication_protocol::quoting::literal;
-use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::rebuild::{Field, Redesign, Refusal, Table, alter_instead, difference};
-use publication_protocol::unstable::{Engine, Shape};
+use publication_protocol::observation::rebuild::Table;
+use publication_protocol::rebuild::redesign::difference::{alter_instead, difference};
+use publication_protocol::rebuild::redesign::{Field, Redesign, Refusal};
+use publication_protocol::sql::engine::Engine;
+use publication_protocol::sql::parse::TableName;
+use publication_protocol::sql::quoting::literal;
+use publication_protocol::sql::shape::Shape;
 
 fn option(field: Field) -> &'static str {
     match field {

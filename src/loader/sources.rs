@@ -2,9 +2,9 @@
 
 use super::target::{Replica, groups, replicas};
 use super::{Error, Query, Result, Session, Target};
-use publication_protocol::quoting::literal;
-use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::Engine;
+use publication_protocol::sql::engine::Engine;
+use publication_protocol::sql::parse::TableName;
+use publication_protocol::sql::quoting::literal;
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};

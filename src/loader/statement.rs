@@ -1,6 +1,6 @@
 //! The text of a query, split into the SELECT and the clauses that apply to a whole statement.
 
-use publication_protocol::unstable::outer_parts;
+use publication_protocol::sql::lexer::outer_parts;
 use std::ops::Range;
 
 /// Statements that get a plainer answer than the server's syntax error.

@@ -2,9 +2,9 @@
 
 use super::definition::Definition;
 use super::{Error, Result, Session};
-use publication_protocol::identity::CANDIDATE_INFIX;
-use publication_protocol::quoting::{identifier, literal};
-use publication_protocol::unstable::Engine;
+use publication_protocol::sql::engine::Engine;
+use publication_protocol::sql::quoting::{identifier, literal};
+use publication_protocol::types::identity::CANDIDATE_INFIX;
 use serde::Deserialize;
 use std::collections::BTreeSet;
 

@@ -6,20 +6,24 @@ use crate::api::ErrorStatus;
 use crate::clickhouse::sql;
 use crate::presentation::note::{Level, Named, Note, grouped};
 use crate::presentation::pages::remedy;
-use publication_protocol::admission::{Terms, read_failure, read_failures, unhealthy};
-use publication_protocol::code::ErrorCode;
-use publication_protocol::database::is_replicated;
+use publication_protocol::admission::preflight::{PreflightAnswer, Subject, backlog};
+use publication_protocol::admission::{Terms, unhealthy};
+use publication_protocol::authority::read::AuthorityRead;
 use publication_protocol::driver::{Review, Standing};
-use publication_protocol::finding::{Finding, Severity};
-use publication_protocol::generation::{NotAGeneration, TableFact};
-use publication_protocol::identity::{Names, RowExpectation};
-use publication_protocol::inventory::ClusterRow;
-use publication_protocol::ports::{AuthorityRead, MemberAnswer, MembersAnswer, ReadFailure};
-use publication_protocol::preflight::{PreflightAnswer, Subject, backlog};
+use publication_protocol::observation::database::is_replicated;
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::generation::{NotAGeneration, TableFact};
+use publication_protocol::observation::inventory::ClusterRow;
+use publication_protocol::observation::members::{MemberAnswer, MembersAnswer};
+use publication_protocol::observation::unread::{read_failure, read_failures};
 use publication_protocol::record::{Ending, Slot};
-use publication_protocol::rule::Rule;
-use publication_protocol::unstable::FindingCause;
-use publication_protocol::unstable::{self, Planned, Situation};
+use publication_protocol::strategy::planned;
+use publication_protocol::strategy::planned::{Planned, Situation};
+use publication_protocol::types::cause::FindingCause;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::{Finding, Severity};
+use publication_protocol::types::identity::{Names, RowExpectation};
+use publication_protocol::types::rule::Rule;
 
 /// What was read.
 #[derive(Debug, Default)]
@@ -352,5 +356,5 @@ fn statements(
         };
         Some(StatementView { step, sql })
     };
-    unstable::statements(&names, &wanted.terms, situation).into_iter().filter_map(view).collect()
+    planned::statements(&names, &wanted.terms, situation).into_iter().filter_map(view).collect()
 }

@@ -2,8 +2,8 @@
 
 use super::report::{Report, Verdict};
 use crate::presentation::note::{Level, Note};
-use publication_protocol::code::ErrorCode;
-use publication_protocol::rule::Rule;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::rule::Rule;
 use std::time::Duration;
 
 pub(super) const PAUSE: Duration = Duration::from_millis(250);
@@ -52,7 +52,7 @@ fn lasts(note: &Note) -> bool {
 mod tests {
     use super::*;
     use crate::planner::assemble::{Seen, assemble};
-    use publication_protocol::finding::Finding;
+    use publication_protocol::types::finding::Finding;
 
     fn after(looks: &mut Looks, found: &[&Finding]) -> Option<Verdict> {
         let notes = found.iter().map(|finding| Note::of(finding, false)).collect();

@@ -7,11 +7,11 @@ use crate::kubernetes::room::Room;
 use crate::presentation::audit::AuditView;
 use crate::presentation::note::{Level, Note};
 use publication_protocol::admission::checks::{Audit, CheckTerms, Measured};
-use publication_protocol::code::ErrorCode;
-use publication_protocol::finding::Finding;
-use publication_protocol::rule::Rule;
-use publication_protocol::unstable::Examined;
-use publication_protocol::unstable::FindingCause;
+use publication_protocol::driver::examination::Examined;
+use publication_protocol::types::cause::FindingCause;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::rule::Rule;
 
 /// Runs the queries that the audit asks for.
 pub(super) async fn measure(runner: &Runner, audit: &Audit) -> Measured {

@@ -9,15 +9,16 @@ use crate::cluster_access::owner;
 use crate::presentation::audit::AuditView;
 use crate::presentation::note::{Level, Note};
 use publication_protocol::admission::checks::CheckTerms;
-use publication_protocol::admission::read_failure;
-use publication_protocol::database::LogEntries;
+use publication_protocol::authority::read::AuthorityRead;
+use publication_protocol::driver::examination::{Facts, Preview, Read, Topic, preview};
+use publication_protocol::driver::intent::Intent;
+use publication_protocol::driver::ports::{Catalog, ControlTable};
 use publication_protocol::driver::{Review, Standing};
-use publication_protocol::finding::{Finding, Severity};
-use publication_protocol::intent::Intent;
-use publication_protocol::phase::Phase;
-use publication_protocol::ports::{AuthorityRead, Catalog, ControlTable};
-use publication_protocol::rule::Rule;
-use publication_protocol::unstable::{Facts, Preview, Read, Topic, preview};
+use publication_protocol::observation::database::LogEntries;
+use publication_protocol::observation::unread::read_failure;
+use publication_protocol::types::finding::{Finding, Severity};
+use publication_protocol::types::phase::Phase;
+use publication_protocol::types::rule::Rule;
 use std::sync::Arc;
 
 /// One publication, and what has been read for it.

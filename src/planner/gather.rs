@@ -19,12 +19,12 @@ use k8s_openapi::jiff::Timestamp;
 use kube::{Api, Client, ResourceExt};
 use publication_protocol::admission::Terms;
 use publication_protocol::admission::references::introduce;
-use publication_protocol::canonical::Digest;
-use publication_protocol::code::ErrorCode;
-use publication_protocol::finding::{Finding, Severity};
-use publication_protocol::identity::{Random, RootId};
-use publication_protocol::intent::Intent;
-use publication_protocol::rule::Rule;
+use publication_protocol::driver::intent::Intent;
+use publication_protocol::types::canonical::Digest;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::{Finding, Severity};
+use publication_protocol::types::identity::{Random, RootId};
+use publication_protocol::types::rule::Rule;
 use std::sync::Arc;
 
 /// Who looks, and how far.

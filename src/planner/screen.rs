@@ -3,7 +3,7 @@
 use super::report::{Generation, MemberView, Report, SlotView, Verdict};
 use super::shards::Shards;
 use crate::presentation::text::columns;
-use publication_protocol::identity::{Action, PARTITION_INFIX};
+use publication_protocol::types::identity::{Action, PARTITION_INFIX};
 
 const WIDTH: usize = 110;
 const UUID_SHOWN: usize = 8;

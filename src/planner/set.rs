@@ -11,7 +11,7 @@ use crate::environment::kube_now;
 use crate::presentation::audit::Audited;
 use crate::presentation::note::Note;
 use kube::{Api, ResourceExt};
-use publication_protocol::finding::Finding;
+use publication_protocol::types::finding::Finding;
 use serde::Serialize;
 use serde_json::Value;
 

@@ -1,8 +1,8 @@
 //! The shards in the report of `plan`. The released report has no field for them.
 
 use super::report::{MemberView, Report};
-use publication_protocol::inventory::ClusterRow;
-use publication_protocol::ports::MembersAnswer;
+use publication_protocol::observation::inventory::ClusterRow;
+use publication_protocol::observation::members::MembersAnswer;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -2,9 +2,9 @@
 
 use super::text::wrapped;
 use super::{label, pages};
-use publication_protocol::code::ErrorCode;
-use publication_protocol::finding::{Finding, Severity};
-use publication_protocol::preflight::Older;
+use publication_protocol::admission::preflight::Older;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::{Finding, Severity};
 use serde::Serialize;
 
 /// The remedy for a read from the Kubernetes API that failed.

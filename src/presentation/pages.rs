@@ -1,6 +1,6 @@
 //! The pages of `docs/errors/`, inside the binary: whoever is on call may have no network but the cluster's.
 
-use publication_protocol::code::ErrorCode;
+use publication_protocol::types::code::ErrorCode;
 
 macro_rules! page {
     ($code:literal) => {

@@ -1,6 +1,6 @@
 //! Text for a terminal.
 
-use publication_protocol::sqltext::printable;
+use publication_protocol::types::text::printable;
 use std::io::Write;
 use tabwriter::TabWriter;
 use textwrap::{Options, WordSplitter};

@@ -6,8 +6,8 @@ pub(crate) mod store;
 use crate::api::GROUP;
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::ResourceExt;
-use publication_protocol::canonical::{Canonical, Digest};
 use publication_protocol::receipt::{Document, ExtendedDocument};
+use publication_protocol::types::canonical::{Canonical, Digest};
 use serde_json::{Value, json};
 
 /// Where the document is in its ConfigMap.

@@ -3,13 +3,15 @@
 use super::metrics::Metrics;
 use parking_lot::Mutex;
 use publication_protocol::authority::local::{LocalOutcome, LocalPermit};
+use publication_protocol::authority::read::AuthorityRead;
+use publication_protocol::authority::refusal::Refusal;
 use publication_protocol::authority::{DispatchPermit, Mutation, MutationAnswer, MutationOutcome};
-use publication_protocol::identity::{CorrelationToken, ServerUuid};
-use publication_protocol::ports::{AuthorityRead, ControlTable, Ddl, Order, ReadFailure, SendOutcome};
-use publication_protocol::preflight::Backlog;
-use publication_protocol::queue::QueueRow;
+use publication_protocol::driver::ports::{ControlTable, Ddl, Order, SendOutcome};
+use publication_protocol::observation::backlog::Backlog;
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::queue::QueueRow;
 use publication_protocol::record::VersionedRow;
-use publication_protocol::refusal::Refusal;
+use publication_protocol::types::identity::{CorrelationToken, ServerUuid};
 use strum::{EnumCount, VariantArray};
 
 /// C-5: what became of a compare-and-swap.
@@ -228,7 +230,8 @@ mod tests {
     fn a_statement_that_was_not_sent_once_is_a_violation() {
         let metrics = Metrics::new(census(&[]));
         for outcome in [SendOutcome::Answered, SendOutcome::Unknown, SendOutcome::OneShotViolation] {
-            metrics.dispatched(publication_protocol::identity::Action::Publish, Dispatched::of(&outcome));
+            metrics
+                .dispatched(publication_protocol::types::identity::Action::Publish, Dispatched::of(&outcome));
         }
         let dispatched =
             |answer| format!("publication_dispatches_total{{kind=\"publish\",answer=\"{answer}\"}} 1");

@@ -16,10 +16,10 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::{Registry, Unit};
-use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::{End, Report};
-use publication_protocol::identity::Action;
-use publication_protocol::phase::Phase;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::identity::Action;
+use publication_protocol::types::phase::Phase;
 use strum::VariantArray;
 
 /// From a catalog change on one member to a person's decision after days.

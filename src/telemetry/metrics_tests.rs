@@ -3,7 +3,7 @@
 use super::*;
 use crate::api::ExtendedPublication;
 use crate::telemetry::census::tests::{census, object, sample};
-use publication_protocol::classify::Classification;
+use publication_protocol::strategy::exchange::classify::Classification;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};

@@ -4,7 +4,8 @@ use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::registry::Registry;
-use publication_protocol::repair::{Direction, Orderer, Progress};
+use publication_protocol::driver::repair::Progress;
+use publication_protocol::record::{Direction, Orderer};
 
 const STAGES: [&str; 2] = ["started", "done"];
 

@@ -8,19 +8,20 @@ use publication_operator::cli::adjudicate::{
 use publication_operator::cli::inspect::report::{self, Report};
 use publication_operator::cli::inspect::{Found, screen};
 use publication_operator::cli::output::{Format, render};
-use publication_protocol::canonical::Digest;
-use publication_protocol::facade::FacadeBinding;
-use publication_protocol::generation::{GenerationIdentity, NotAGeneration, TableFact};
-use publication_protocol::identity::{
-    Action, CorrelationToken, FenceToken, Names, Random, RootId, RowExpectation, ServerUuid, TableUuid,
-};
-use publication_protocol::inventory::{ClusterRow, Inventory, Member};
-use publication_protocol::phase::Phase;
-use publication_protocol::ports::{MemberAnswer, MembersAnswer, ReadFailure};
-use publication_protocol::queue::{Binding, ExceptionText, QueueRow, Receipt};
+use publication_protocol::authority::control_table::FacadeBinding;
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::generation::{GenerationIdentity, NotAGeneration, TableFact};
+use publication_protocol::observation::inventory::{ClusterRow, Inventory, Member};
+use publication_protocol::observation::members::{MemberAnswer, MembersAnswer};
+use publication_protocol::observation::queue::{Binding, ExceptionText, QueueRow, Receipt};
 use publication_protocol::record::{
     Dispatch, Ending, Fence, Owner, Payload, Recent, Record, SCHEMA_VERSION, Slot, VerdictNote, VersionedRow,
 };
+use publication_protocol::types::canonical::Digest;
+use publication_protocol::types::identity::{
+    Action, CorrelationToken, FenceToken, Names, Random, RootId, RowExpectation, ServerUuid, TableUuid,
+};
+use publication_protocol::types::phase::Phase;
 use publication_protocol::verdict::Afresh;
 use std::collections::BTreeMap;
 
@@ -227,7 +228,7 @@ fn doubtful_members() {
     let mut seen = afresh(record, members, rows);
     seen.members.failures.push(("ch-2:8443".into(), ReadFailure::Unavailable));
     seen.inventory =
-        Err(publication_protocol::admission::read_failure("ch-2:8443", ReadFailure::Unavailable));
+        Err(publication_protocol::observation::unread::read_failure("ch-2:8443", ReadFailure::Unavailable));
     insta::assert_snapshot!(screen_of(seen));
 }
 

@@ -2,17 +2,17 @@
 #![allow(clippy::panic, clippy::unwrap_used)]
 
 use super::support::{CANDIDATE, Slots, TARGET, answer, preflighted, server};
-use publication_operator::cli::note::Level;
-use publication_operator::cli::plan::assemble::assemble;
-use publication_operator::cli::plan::report::Verdict;
-use publication_operator::cli::plan::screen::table as shown;
-use publication_protocol::generation::TableFact;
-use publication_protocol::ports::MembersAnswer;
-use publication_protocol::preflight::{
-    Backlog, Definition, EntryState, Grant, Limits, MemberFacts, Policy, PreflightAnswer, ReplicaSet,
-    TableUse,
+use publication_operator::planner::assemble::assemble;
+use publication_operator::planner::report::Verdict;
+use publication_operator::planner::screen::table as shown;
+use publication_operator::presentation::note::Level;
+use publication_protocol::admission::preflight::{
+    Definition, Grant, Limits, MemberFacts, Policy, PreflightAnswer, ReplicaSet, TableUse,
 };
-use publication_protocol::sqltext::TableName;
+use publication_protocol::observation::backlog::{Backlog, EntryState};
+use publication_protocol::observation::generation::TableFact;
+use publication_protocol::observation::members::MembersAnswer;
+use publication_protocol::sql::parse::TableName;
 
 fn name(database: &str, table: &str) -> TableName {
     TableName { database: database.into(), table: table.into() }

@@ -5,7 +5,7 @@ use super::support::completed;
 use publication_operator::cli::output::{Format, render};
 use publication_operator::cli::receipt::report::{Report, Verdict};
 use publication_operator::cli::receipt::screen;
-use publication_protocol::ports::MembersAnswer;
+use publication_protocol::observation::members::MembersAnswer;
 use publication_protocol::receipt::{self, Document, Look, Scene, compare, verify};
 use publication_protocol::record::Slot;
 
@@ -23,7 +23,7 @@ fn document() -> Document {
         cause: None,
         evidence: None,
     };
-    use publication_protocol::phase::Phase;
+    use publication_protocol::types::phase::Phase;
     let history = vec![
         look(1, Phase::Prepared, ""),
         look(2, Phase::Dispatching, "Ready"),

@@ -6,16 +6,16 @@ use super::support::{
 };
 use publication_operator::api::ErrorStatus;
 use publication_operator::cli::explain::{explain, list, table as explain_table};
-use publication_operator::cli::note::{Level, Note};
 use publication_operator::cli::output::{Format, render};
-use publication_operator::cli::plan::assemble::{Seen, assemble, unreadable};
-use publication_operator::cli::plan::manifest as manifests;
-use publication_operator::cli::plan::report::{Report, Verdict};
-use publication_operator::cli::plan::screen as plan_screen;
 use publication_operator::cli::status::screen as status_screen;
 use publication_operator::cli::status::view::View;
-use publication_protocol::generation::TableFact;
-use publication_protocol::phase::Phase;
+use publication_operator::planner::assemble::{Seen, assemble, unreadable};
+use publication_operator::planner::manifest as manifests;
+use publication_operator::planner::report::{Report, Verdict};
+use publication_operator::planner::screen as plan_screen;
+use publication_operator::presentation::note::{Level, Note};
+use publication_protocol::observation::generation::TableFact;
+use publication_protocol::types::phase::Phase;
 use serde_json::json;
 
 fn shown(report: &Report) -> String {

@@ -2,25 +2,27 @@
 #![allow(dead_code, missing_debug_implementations)]
 
 use publication_operator::api::ClusterPublication;
-use publication_operator::cli::plan::assemble::Seen;
-use publication_protocol::canonical::{Canonical, Digest};
-use publication_protocol::code::ErrorCode;
+use publication_operator::planner::assemble::Seen;
+use publication_protocol::admission::preflight::{PreflightAnswer, Subject};
+use publication_protocol::authority::control_table::FacadeSeen;
+use publication_protocol::authority::read::AuthorityRead;
+use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::review;
-use publication_protocol::facade::FacadeSeen;
-use publication_protocol::finding::Finding;
-use publication_protocol::generation::{GenerationIdentity, TableFact};
-use publication_protocol::identity::{
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::generation::{GenerationIdentity, TableFact};
+use publication_protocol::observation::inventory::{ClusterRow, Inventory, Member};
+use publication_protocol::observation::members::{Health, MemberAnswer, MembersAnswer};
+use publication_protocol::observation::queue::{Binding, Receipt};
+use publication_protocol::record::{Dispatch, Owner, Payload, Record, SCHEMA_VERSION, VersionedRow};
+use publication_protocol::types::canonical::{Canonical, Digest};
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::identity::{
     Action, CorrelationToken, FenceToken, Invocation, Names, Random, RootId, RowExpectation, ServerUuid,
     TableUuid, operation_id, plan_digest,
 };
-use publication_protocol::intent::Intent;
-use publication_protocol::inventory::{ClusterRow, Inventory, Member};
-use publication_protocol::limits::Deadlines;
-use publication_protocol::phase::Phase;
-use publication_protocol::ports::{AuthorityRead, Health, MemberAnswer, MembersAnswer, ReadFailure};
-use publication_protocol::preflight::{PreflightAnswer, Subject};
-use publication_protocol::queue::{Binding, Receipt};
-use publication_protocol::record::{Dispatch, Owner, Payload, Record, SCHEMA_VERSION, VersionedRow};
+use publication_protocol::types::limits::Deadlines;
+use publication_protocol::types::phase::Phase;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -123,7 +125,7 @@ pub fn intent() -> Intent {
         plan,
         owner,
         declared_internal_replication: false,
-        accepted: publication_protocol::preflight::Accepted::default(),
+        accepted: publication_protocol::admission::preflight::Accepted::default(),
         deadlines: Deadlines { statement_timeout_ms: 180_000 },
         deleted: false,
         deadline_passed: false,

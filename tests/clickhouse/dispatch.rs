@@ -2,21 +2,21 @@
 
 use super::support::{Script, Server, answer, connection, intent, server_uuid};
 use publication_operator::clickhouse::{Clock, DistributedDdl};
-use publication_protocol::authority::{DispatchPermit, Mutation, MutationAnswer, MutationOutcome, Now};
-use publication_protocol::driver::{Call, Driver, Input, Memory, Tick};
-use publication_protocol::facade::FacadeSeen;
-use publication_protocol::generation::{Replication, TableFact, TableRow, table_fact};
-use publication_protocol::identity::{Names, Random, RootId, ServerUuid};
-use publication_protocol::inventory::{ClusterRow, Inventory, Member};
-use publication_protocol::limits::DISPATCH_PERMIT_MS_MAX;
-use publication_protocol::ports::{
-    AuthorityRead, Ddl, Health, MemberAnswer, MembersAnswer, Order, SendOutcome,
-};
-use publication_protocol::preflight::{
+use publication_protocol::admission::preflight::{
     Grant, Limits, MemberFacts, PreflightAnswer, PreflightAsk, ReplicaSet,
 };
+use publication_protocol::authority::control_table::FacadeSeen;
+use publication_protocol::authority::read::AuthorityRead;
+use publication_protocol::authority::{DispatchPermit, Mutation, MutationAnswer, MutationOutcome, Now};
+use publication_protocol::driver::ports::{Ddl, Order, SendOutcome};
+use publication_protocol::driver::{Call, Driver, Input, Memory, Tick};
+use publication_protocol::observation::generation::{Replication, TableFact, TableRow, table_fact};
+use publication_protocol::observation::inventory::{ClusterRow, Inventory, Member};
+use publication_protocol::observation::members::{Health, MemberAnswer, MembersAnswer};
 use publication_protocol::record::{RawRow, VersionedRow};
-use publication_protocol::sqltext::{Ddl as Kind, Statement, TableName};
+use publication_protocol::sql::parse::{Ddl as Kind, Statement, TableName};
+use publication_protocol::types::identity::{Names, Random, RootId, ServerUuid};
+use publication_protocol::types::limits::DISPATCH_PERMIT_MS_MAX;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

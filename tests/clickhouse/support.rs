@@ -3,11 +3,11 @@
 #![allow(clippy::unwrap_used, dead_code)]
 
 use publication_operator::clickhouse::{Connection, ConnectionSpec, Endpoint, Timeouts, TlsMaterial};
-use publication_protocol::canonical::Digest;
-use publication_protocol::identity::{Names, RootId, RowExpectation, ServerUuid, plan_digest};
-use publication_protocol::intent::Intent;
-use publication_protocol::limits::Deadlines;
+use publication_protocol::driver::intent::Intent;
 use publication_protocol::record::{Owner, RawRow};
+use publication_protocol::types::canonical::Digest;
+use publication_protocol::types::identity::{Names, RootId, RowExpectation, ServerUuid, plan_digest};
+use publication_protocol::types::limits::Deadlines;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
@@ -278,7 +278,7 @@ pub fn intent(names: Names, root: RootId, statement_timeout_ms: u64) -> Intent {
             created_ms: 1,
         },
         declared_internal_replication: false,
-        accepted: publication_protocol::preflight::Accepted::default(),
+        accepted: publication_protocol::admission::preflight::Accepted::default(),
         deadlines: Deadlines { statement_timeout_ms },
         deleted: false,
         deadline_passed: false,

@@ -6,9 +6,10 @@ use publication_operator::clickhouse::{
     DistributedDdl, TlsError, TlsMaterial,
 };
 use publication_protocol::authority::{Mutation, MutationOutcome, Now};
-use publication_protocol::canonical::Digest;
-use publication_protocol::identity::{Action, CorrelationToken, Random, RootId};
-use publication_protocol::ports::{ControlTable, ReadFailure, Silence};
+use publication_protocol::driver::ports::ControlTable;
+use publication_protocol::observation::failure::{ReadFailure, Silence};
+use publication_protocol::types::canonical::Digest;
+use publication_protocol::types::identity::{Action, CorrelationToken, Random, RootId};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use rustls::server::WebPkiClientVerifier;
 use rustls::{RootCertStore, ServerConfig};

@@ -5,8 +5,8 @@
 use publication_operator::api::Reason;
 use publication_operator::cli::explain::{explain, list};
 use publication_operator::cli::words::all;
-use publication_protocol::code::ErrorCode;
-use publication_protocol::diagnose::StuckCause;
+use publication_protocol::driver::diagnose::StuckCause;
+use publication_protocol::types::code::ErrorCode;
 use std::collections::BTreeSet;
 
 /// What may be emitted is typed (`Reason`), so this is all of it.

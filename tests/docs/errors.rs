@@ -3,9 +3,9 @@
 
 use clap::CommandFactory;
 use publication_operator::cli::Cli;
-use publication_operator::cli::pages::{HEADINGS, closest, find, meaning, page, remedy};
-use publication_protocol::code::ErrorCode;
-use publication_protocol::remedies;
+use publication_operator::presentation::pages::{HEADINGS, closest, find, meaning, page, remedy};
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::remedies;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 

@@ -2,9 +2,9 @@
 //! each row has a test that leaves the stop by it: named by a comment `way out: CODE Cause` above the test.
 #![allow(clippy::panic, clippy::unwrap_used)]
 
-use publication_protocol::classify::{Cause, CleanupBlock};
-use publication_protocol::code::ErrorCode;
-use publication_protocol::queue::QueueDoubt;
+use publication_protocol::observation::queue::QueueDoubt;
+use publication_protocol::strategy::exchange::classify::{Cause, CleanupBlock};
+use publication_protocol::types::code::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
 
 const PAGE: &str = include_str!("../../docs/operations/recovery.md");

@@ -3,9 +3,10 @@
 #![allow(clippy::panic, clippy::unwrap_used)]
 
 use crate::checkout::{root, rust_files};
+use publication_operator::cli::explain::explain;
 use publication_operator::cli::rules::{all, find};
-use publication_operator::cli::{explain::explain, pages};
-use publication_protocol::code::ErrorCode;
+use publication_operator::presentation::pages;
+use publication_protocol::types::code::ErrorCode;
 use std::collections::BTreeSet;
 
 fn ids() -> BTreeSet<&'static str> {

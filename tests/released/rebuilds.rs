@@ -3,7 +3,7 @@
 use super::records::raw;
 use super::{BACKFILLS, LEDGERS, REBUILDS, TAILS, assert_keeps, stored_by, text};
 use publication_protocol::record::RawRow;
-use publication_protocol::unstable::rebuild::Rebuild;
+use publication_protocol::record::rebuild::Rebuild;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 

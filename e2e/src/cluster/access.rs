@@ -1,8 +1,8 @@
 //! The operator's user. It has the rights that `publication-operator grants` prints, and no other.
 
-use publication_protocol::facade::FACADE_TABLE;
-use publication_protocol::preflight::rights::{DatabaseScope, Grantee, Right, statements};
-use publication_protocol::sqltext::TableName;
+use publication_protocol::admission::preflight::rights::{DatabaseScope, Grantee, Right, statements};
+use publication_protocol::authority::control_table::FACADE_TABLE;
+use publication_protocol::sql::parse::TableName;
 
 use super::{ClickHouseCluster, PUBLISHER, literal};
 use crate::error::Result;

@@ -3,7 +3,9 @@
 use super::{Live, ask};
 use publication_e2e::cluster::PUBLISHER;
 use publication_operator::clickhouse::MemberCatalog;
-use publication_protocol::ports::{Catalog, MembersAsk, ReadFailure, Scope};
+use publication_protocol::driver::ports::Catalog;
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::members::{MembersAsk, Scope};
 
 // proves: K19, B-2
 pub async fn a_hidden_table_is_not_absent(live: &Live) {

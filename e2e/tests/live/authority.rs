@@ -2,18 +2,19 @@
 
 use super::{CONTROL, Live, clock, one, random, row, token};
 use publication_e2e::cluster::CLUSTER;
-use publication_operator::clickhouse::probe::{Facade, ServerProbe, probe};
+use publication_operator::clickhouse::catalog::probe::{Facade, ServerProbe, probe};
 use publication_operator::clickhouse::{Authority, BootstrapOutcome, Connection, DistributedDdl};
+use publication_protocol::authority::control_table::{FacadeSeen, FacadeTable};
 use publication_protocol::authority::{Mutation, MutationOutcome, Predicate};
-use publication_protocol::canonical::Digest;
-use publication_protocol::facade::{FacadeSeen, FacadeTable};
-use publication_protocol::identity::{Action, RootId, ServerUuid};
-use publication_protocol::inventory::{Inventory, MemberView};
-use publication_protocol::limits::RECORD_V2_BYTES_MAX;
-use publication_protocol::ports::{ControlTable, Ddl, ReadFailure};
-use publication_protocol::queue::{HostResult, QueueView, Sought, host_result, view};
+use publication_protocol::driver::ports::{ControlTable, Ddl};
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::inventory::{Inventory, MemberView};
+use publication_protocol::observation::queue::{HostResult, QueueView, Sought, host_result, view};
 use publication_protocol::record::RawRow;
-use publication_protocol::sqltext::{Ddl as Kind, Statement, TableName};
+use publication_protocol::sql::parse::{Ddl as Kind, Statement, TableName};
+use publication_protocol::types::canonical::Digest;
+use publication_protocol::types::identity::{Action, RootId, ServerUuid};
+use publication_protocol::types::limits::RECORD_V2_BYTES_MAX;
 use std::sync::Arc;
 
 pub fn update(row: &RawRow, version: u64, from: &RawRow) -> Mutation {

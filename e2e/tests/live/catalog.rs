@@ -4,8 +4,10 @@ use super::{Live, WITHIN, ask};
 use publication_e2e::cluster::{CLUSTER, PUBLISHER};
 use publication_e2e::poll::{Seen, eventually};
 use publication_operator::clickhouse::{Connection, MemberCatalog, MemberProcesses};
-use publication_protocol::generation::TableFact;
-use publication_protocol::ports::{Catalog, MembersAnswer, MembersAsk, Processes, ReadFailure, Scope};
+use publication_protocol::driver::ports::{Catalog, Processes};
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::generation::TableFact;
+use publication_protocol::observation::members::{MembersAnswer, MembersAsk, Scope};
 use std::sync::Arc;
 
 // proves: B-2, B-3, B-8, A-4

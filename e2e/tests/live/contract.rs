@@ -7,12 +7,12 @@ use super::{Live, clock, token};
 use publication_e2e::Error;
 use publication_e2e::cluster::CLUSTER;
 use publication_operator::clickhouse::DistributedDdl;
-use publication_operator::clickhouse::error::{KeeperError, ServerError};
-use publication_protocol::identity::Action;
-use publication_protocol::ports::Ddl;
-use publication_protocol::queue::{QueueDoubt, QueueView, Sought, view};
-use publication_protocol::quoting::literal;
-use publication_protocol::sqltext::{Ddl as Kind, Statement, TableName, parse_statement};
+use publication_operator::clickhouse::transport::error::{KeeperError, ServerError};
+use publication_protocol::driver::ports::Ddl;
+use publication_protocol::observation::queue::{QueueDoubt, QueueView, Sought, view};
+use publication_protocol::sql::parse::{Ddl as Kind, Statement, TableName, parse_statement};
+use publication_protocol::sql::quoting::literal;
+use publication_protocol::types::identity::Action;
 
 /// Columns that the operator reads, and their types. `grants.is_wildcard` is not on 24.8: it is asked for first.
 const COLUMNS: &[(&str, &str, &str)] = &[

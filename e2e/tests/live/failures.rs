@@ -10,8 +10,10 @@ use publication_operator::clickhouse::{
     Authority, BootstrapOutcome, Connection, ConnectionSpec, DistributedDdl, Endpoint, MemberCatalog,
 };
 use publication_protocol::authority::{Mutation, MutationOutcome};
-use publication_protocol::identity::{Action, RootId, ServerUuid};
-use publication_protocol::ports::{Catalog, ControlTable, Ddl, ReadFailure, Scope, Silence};
+use publication_protocol::driver::ports::{Catalog, ControlTable, Ddl};
+use publication_protocol::observation::failure::{ReadFailure, Silence};
+use publication_protocol::observation::members::Scope;
+use publication_protocol::types::identity::{Action, RootId, ServerUuid};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

@@ -4,7 +4,8 @@ use super::{Live, WITHIN, ask};
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::proxy::Overlay;
 use publication_operator::clickhouse::MemberCatalog;
-use publication_protocol::ports::{Catalog, Health, MembersAsk, Scope};
+use publication_protocol::driver::ports::Catalog;
+use publication_protocol::observation::members::{Health, MembersAsk, Scope};
 
 type Change = fn(&mut Health);
 

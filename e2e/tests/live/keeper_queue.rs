@@ -4,9 +4,9 @@ use super::{Live, clock};
 use publication_e2e::cluster::CLUSTER;
 use publication_e2e::evidence::QUEUE_TABLE;
 use publication_operator::clickhouse::{DistributedDdl, KeeperQueue};
-use publication_protocol::identity::CorrelationToken;
-use publication_protocol::ports::Ddl;
-use publication_protocol::queue::QueueRow;
+use publication_protocol::driver::ports::Ddl;
+use publication_protocol::observation::queue::QueueRow;
+use publication_protocol::types::identity::CorrelationToken;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

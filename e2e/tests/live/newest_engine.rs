@@ -6,15 +6,17 @@ use super::{CONTROL, Live, clock, contract, random, token};
 use publication_e2e::cluster::CLUSTER;
 use publication_e2e::workdir::WorkDir;
 use publication_e2e::zookeeper::ZooKeeper;
-use publication_operator::clickhouse::checkup::checkup;
-use publication_operator::clickhouse::probe::Facade;
+use publication_operator::clickhouse::catalog::checkup::checkup;
+use publication_operator::clickhouse::catalog::probe::Facade;
 use publication_operator::clickhouse::{DistributedDdl, MemberCatalog, MemberProcesses, sql};
-use publication_protocol::generation::TableFact;
-use publication_protocol::identity::{Action, RootId};
-use publication_protocol::ports::{Catalog, Ddl, MembersAsk, Processes, Scope};
-use publication_protocol::preflight::{EntryState, PreflightAsk};
-use publication_protocol::queue::{HostResult, host_result};
-use publication_protocol::sqltext::TableName;
+use publication_protocol::admission::preflight::PreflightAsk;
+use publication_protocol::driver::ports::{Catalog, Ddl, Processes};
+use publication_protocol::observation::backlog::EntryState;
+use publication_protocol::observation::generation::TableFact;
+use publication_protocol::observation::members::{MembersAsk, Scope};
+use publication_protocol::observation::queue::{HostResult, host_result};
+use publication_protocol::sql::parse::TableName;
+use publication_protocol::types::identity::{Action, RootId};
 
 const TABLES: &[&str] = &[
     "CREATE DATABASE shop ENGINE = Atomic",

@@ -11,12 +11,12 @@ use publication_e2e::zookeeper::ZooKeeper;
 use publication_operator::clickhouse::{Authority, DistributedDdl, MemberCatalog, sql};
 use publication_protocol::admission::Terms;
 use publication_protocol::authority::Mutation;
+use publication_protocol::authority::control_table::FacadeBinding;
+use publication_protocol::driver::ports::ControlTable;
+use publication_protocol::driver::publisher::{Ports, Request, reconcile};
 use publication_protocol::driver::{ObjectState, Tracker};
-use publication_protocol::facade::FacadeBinding;
-use publication_protocol::identity::{Names, RootId};
-use publication_protocol::ports::ControlTable;
-use publication_protocol::publisher::{Ports, Request, reconcile};
 use publication_protocol::record::Retention;
+use publication_protocol::types::identity::{Names, RootId};
 use std::sync::Arc;
 
 /// The twin has no source for partition 2, and the target none for partition 3.

@@ -7,11 +7,12 @@ use publication_e2e::manifests::CONTROL_DATABASE;
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::workdir::WorkDir;
 use publication_e2e::zookeeper::ZooKeeper;
-use publication_operator::clickhouse::probe::probe;
+use publication_operator::clickhouse::catalog::probe::probe;
 use publication_operator::clickhouse::{Connection, MemberCatalog};
-use publication_protocol::ports::Catalog;
-use publication_protocol::preflight::{EntryState, Limits, MemberFacts, PreflightAnswer, PreflightAsk};
-use publication_protocol::sqltext::TableName;
+use publication_protocol::admission::preflight::{Limits, MemberFacts, PreflightAnswer, PreflightAsk};
+use publication_protocol::driver::ports::Catalog;
+use publication_protocol::observation::backlog::EntryState;
+use publication_protocol::sql::parse::TableName;
 use std::sync::Arc;
 use std::time::Duration;
 

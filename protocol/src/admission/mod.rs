@@ -1,24 +1,29 @@
 //! The checks that a publication must pass before it changes anything. [`crate::admission::revalidation`] checks again just
 //! before the statement is sent. Rules B-1 to B-8.
 
-pub(crate) mod absence;
+#[doc(hidden)]
+pub mod absence;
 pub mod activity;
-pub(crate) mod age;
+#[doc(hidden)]
+pub mod age;
 pub mod checks;
 mod convergence;
 pub mod distribution;
 mod layout;
-pub(crate) mod leftover;
+#[doc(hidden)]
+pub mod leftover;
 pub(crate) mod new_table;
 pub mod partitions;
 pub mod placed;
 pub mod preflight;
 pub(crate) mod rebuild;
 pub mod references;
-pub(crate) mod retention;
+#[doc(hidden)]
+pub mod retention;
 pub mod revalidation;
 mod terms;
-pub(crate) mod writes;
+#[doc(hidden)]
+pub mod writes;
 
 use crate::observation::database::{LAZY_TABLES, ReplicatedDatabase, is_replicated};
 use crate::observation::generation::{GenerationIdentity, NotAGeneration, TableFact};
@@ -62,7 +67,7 @@ pub struct Admitted {
     /// Each member's tables, in the order of the inventory.
     pub by_member: Vec<MemberTables>,
     /// V-4: the members that do not hold a placed target. The driver adds them.
-    pub(crate) others: crate::record::Others,
+    pub(crate) others: crate::observation::others::Others,
     /// P-2: shards in which the candidate has no rows, unless the author allows that. Preflight looks at the target there.
     pub empty_shards: Vec<u32>,
     /// P-6: the database, if it is `Replicated`. The driver adds it, because finding it takes a read of Keeper.
@@ -155,7 +160,7 @@ pub fn admit_with(
     Ok(Admitted {
         bound,
         by_member,
-        others: crate::record::Others::default(),
+        others: crate::observation::others::Others::default(),
         empty_shards,
         database: None,
         checked: None,

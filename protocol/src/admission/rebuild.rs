@@ -1,9 +1,10 @@
 //! Y-5, Y-6: what a rebuild adds to the admission and the last check of its publication.
 
+use crate::admission::Terms;
 use crate::admission::preflight::PreflightAnswer;
-use crate::admission::{Terms, read_failures};
 use crate::authority::read::AuthorityRead;
 use crate::observation::rebuild::{Both, Table, TableSnapshot};
+use crate::observation::unread::read_failures;
 use crate::record::rebuild::{Rebuild, Rebuilt, Stage};
 use crate::record::{Extension, Owner};
 use crate::sql::marks::Mark;

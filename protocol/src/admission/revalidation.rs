@@ -1,8 +1,9 @@
 //! D-1: right before the dispatch, the members are read again and judged against what PREPARED bound.
 
 use crate::admission::layout::whole;
-use crate::admission::{Admitted, Terms, admit_with, read_failures};
+use crate::admission::{Admitted, Terms, admit_with};
 use crate::observation::members::MembersAnswer;
+use crate::observation::unread::read_failures;
 use crate::record::{Extension, FullRecord, MemberTables, Record};
 use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;

@@ -3,7 +3,8 @@
 
 pub mod control_table;
 pub mod local;
-pub(crate) mod read;
+#[doc(hidden)]
+pub mod read;
 pub mod refusal;
 
 use crate::record::{FullRecord, FullSlot, RawRow, Slot, VersionedRow};

@@ -6,18 +6,23 @@ mod cas;
 pub mod diagnose;
 pub mod drift;
 mod due;
-pub(crate) mod examination;
+#[doc(hidden)]
+pub mod examination;
 pub mod intent;
 pub mod loss;
 mod moves;
 pub mod placement;
-pub(crate) mod ports;
-pub(crate) mod prune;
+#[doc(hidden)]
+pub mod ports;
+#[doc(hidden)]
+pub mod prune;
 mod publication;
 pub mod publisher;
-pub(crate) mod rebuild;
+#[doc(hidden)]
+pub mod rebuild;
 pub(crate) mod receipt;
-pub(crate) mod recreated;
+#[doc(hidden)]
+pub mod recreated;
 pub mod repair;
 pub mod set;
 pub mod upkeep;

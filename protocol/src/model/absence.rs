@@ -8,8 +8,9 @@ use super::repair::Repairs;
 use super::retention::{ROLLBACK, Retains};
 use super::state::{Config, Last, Stage, State};
 use crate::admission::absence::{Excuse, evidence};
-use crate::phase::Phase;
-use crate::record::{Others, Record};
+use crate::observation::others::Others;
+use crate::record::Record;
+use crate::types::phase::Phase;
 
 const RESTORED: &str = "restored without a member";
 const VERIFIED: &str = "verified after its absence";

@@ -10,13 +10,13 @@ use super::next::{Label, Steps, current};
 use super::real;
 use super::state::{Entry, State};
 use super::worker::{answer, read_on};
-use crate::database::{
+use crate::observation::database::{
     DatabaseAnswer, DatabaseLog, DatabaseReplica, LocalDatabase, Location, LogEntries, LogEntry,
 };
-use crate::identity::CorrelationToken;
-use crate::ports::ReadFailure;
-use crate::queue::QueueRow;
-use crate::sqltext::Ddl;
+use crate::observation::failure::ReadFailure;
+use crate::observation::queue::QueueRow;
+use crate::sql::parse::Ddl;
+use crate::types::identity::CorrelationToken;
 
 /// Where a recovering replica has its target.
 pub(super) const ASIDE: &str = ".rename";

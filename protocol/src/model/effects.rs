@@ -5,9 +5,9 @@ use super::judge::{apply, enqueue};
 use super::next::{Label, Steps};
 use super::state::{Busy, Held, Stage, State};
 use super::worker::{answer, crash, up};
+use crate::authority::refusal::ErrorResponse;
 use crate::authority::{Mutation, MutationOutcome};
-use crate::identity::ServerUuid;
-use crate::refusal::ErrorResponse;
+use crate::types::identity::ServerUuid;
 
 fn set_applied(state: &mut State, at: usize, applied: bool) {
     if let Stage::Busy(busy) = &mut state.workers[at].stage {

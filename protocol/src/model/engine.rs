@@ -5,19 +5,20 @@ use super::input::{InputKey, Sent, Tick};
 use super::intern::Interner;
 use super::real;
 use super::state::Config;
+use crate::admission::preflight::PreflightAsk;
+use crate::authority::refusal::Refusal;
 use crate::authority::{DispatchPermit, Mutation};
-use crate::classify::Classification;
-use crate::code::ErrorCode;
-use crate::database::DatabaseAsk;
 use crate::driver::examination::Read;
+use crate::driver::intent::Intent;
+use crate::driver::ports::SendOutcome;
 use crate::driver::{Driver, End, Memory, PortCall, Retries};
-use crate::identity::{Action, CorrelationToken, ServerUuid};
-use crate::intent::Intent;
-use crate::ports::{MembersAsk, SendOutcome};
-use crate::preflight::PreflightAsk;
+use crate::observation::database::DatabaseAsk;
+use crate::observation::members::MembersAsk;
 use crate::record::{Record, VersionedRow};
-use crate::refusal::Refusal;
-use crate::sqltext::Statement;
+use crate::sql::parse::Statement;
+use crate::strategy::exchange::classify::Classification;
+use crate::types::code::ErrorCode;
+use crate::types::identity::{Action, CorrelationToken, ServerUuid};
 use std::collections::{BTreeSet, HashMap};
 use std::rc::Rc;
 
@@ -295,7 +296,7 @@ impl Engine {
         let (record, _) =
             Record::decode_extended(&self.rows.get(row).row).map_err(|e| format!("C-9: {e}"))?;
         self.reached.insert(format!("phase {}", record.phase));
-        if record.phase == crate::phase::Phase::Completed && record.epoch == 1 {
+        if record.phase == crate::types::phase::Phase::Completed && record.epoch == 1 {
             self.reached.insert(super::configs::ENDS_WITHOUT_CLEANUP.into());
         }
         let record = Rc::new(record);

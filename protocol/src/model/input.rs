@@ -3,17 +3,19 @@
 use super::engine::{CallData, Engine};
 use super::real;
 use super::state::State;
+use crate::admission::preflight::FailedRead;
+use crate::admission::preflight::rights::Right;
+use crate::authority::control_table::FacadeSeen;
+use crate::authority::read::AuthorityRead;
+use crate::authority::refusal::ErrorResponse;
 use crate::authority::{MutationAnswer, MutationOutcome};
-use crate::database::{DatabaseAnswer, REPLICATED};
 use crate::driver::examination::Answer;
 use crate::driver::{self, PortAnswer};
-use crate::facade::FacadeSeen;
-use crate::identity::CorrelationToken;
-use crate::ports::{AuthorityRead, MembersAnswer, MembersAsk, ReadFailure, Scope};
-use crate::preflight::FailedRead;
-use crate::preflight::rights::Right;
-use crate::queue::{ExceptionText, QueueRow};
-use crate::refusal::ErrorResponse;
+use crate::observation::database::{DatabaseAnswer, REPLICATED};
+use crate::observation::failure::ReadFailure;
+use crate::observation::members::{MembersAnswer, MembersAsk, Scope};
+use crate::observation::queue::{ExceptionText, QueueRow};
+use crate::types::identity::CorrelationToken;
 
 /// What one host has done with an entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -5,10 +5,10 @@ use super::input::Exec;
 use super::state::{Entry, Held, Stage, State};
 use super::{real, retention};
 use crate::authority::{Mutation, MutationOutcome};
-use crate::identity::{Action, RETIRED_INFIX};
-use crate::phase::Phase;
 use crate::record::{Record, VersionedRow};
-use crate::sqltext::Ddl;
+use crate::sql::parse::Ddl;
+use crate::types::identity::{Action, RETIRED_INFIX};
+use crate::types::phase::Phase;
 
 type Judged<T> = Result<T, String>;
 

@@ -7,11 +7,11 @@ use super::next::{Label, Steps};
 use super::repair::Repairs;
 use super::state::{Config, Member, State};
 use super::{person, real, worker};
+use crate::authority::control_table::{BINDING_KEY, FacadeBinding};
 use crate::authority::{Mutation, PendingCas};
-use crate::facade::{BINDING_KEY, FacadeBinding};
-use crate::inventory::Inventory;
-use crate::phase::Phase;
+use crate::observation::inventory::Inventory;
 use crate::record::{Record, VersionedRow};
+use crate::types::phase::Phase;
 use crate::verdict::follow::{is_behind, next_write, rebound};
 
 /// The target of a shard that came with no other table. No statement may touch it.

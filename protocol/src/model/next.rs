@@ -8,9 +8,9 @@ use super::person;
 use super::real;
 use super::state::{Config, Held, Last, Member, Stage, State};
 use super::worker;
-use crate::identity::Action;
 use crate::record::Record;
-use crate::sqltext::Ddl;
+use crate::sql::parse::Ddl;
+use crate::types::identity::Action;
 use std::fmt;
 
 /// What happened, for traces: what, and the numbers of worker, member or entry.

@@ -8,14 +8,13 @@ use super::judge::{apply, enqueue};
 use super::next::{Label, Steps};
 use super::state::{Entry, Last, Member, Stage, State};
 use super::{real, worker};
-use crate::adjudicate::{SlotName, ask};
 use crate::admission::inventory;
 use crate::authority::{Mutation, PendingCas};
-use crate::evidence;
-use crate::identity::{Action, CANDIDATE_INFIX, RETIRED_INFIX};
+use crate::driver::verdict::{SlotName, ask};
 use crate::record::{FullSlot, Record};
-use crate::sqltext::{Ddl, Statement, TableName};
-use crate::verdict::{Decision, Inspection, Verdict};
+use crate::sql::parse::{Ddl, Statement, TableName};
+use crate::types::identity::{Action, CANDIDATE_INFIX, RETIRED_INFIX};
+use crate::verdict::{Decision, Inspection, Verdict, evidence};
 
 /// Names that no statement of ours ever says begin with this.
 const KEPT: &str = "kept_";

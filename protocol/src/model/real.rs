@@ -1,21 +1,21 @@
 //! Real values of the protocol for the model's small numbers: members, generations, names, intents.
 
 use crate::admission;
-use crate::authority::Now;
-use crate::canonical::{Canonical, Digest};
-use crate::generation::{GenerationIdentity, NotAGeneration, TableFact};
-use crate::identity::{
-    Invocation, Names, Random, RootId, RowExpectation, ServerUuid, TableUuid, operation_id, plan_digest,
-};
-use crate::intent::Intent;
-use crate::inventory::{ClusterRow, Inventory, Member};
-use crate::limits::Deadlines;
-use crate::ports::Health;
-use crate::preflight::{
+use crate::admission::preflight::{
     Accepted, Grant, Limits, MemberFacts, PreflightAnswer, PreflightAsk, ReplicaSet, TableUse,
 };
+use crate::authority::Now;
+use crate::driver::intent::Intent;
+use crate::observation::generation::{GenerationIdentity, NotAGeneration, TableFact};
+use crate::observation::inventory::{ClusterRow, Inventory, Member};
+use crate::observation::members::Health;
 use crate::record::Owner;
-use crate::sqltext::{Ddl, Statement, TableName};
+use crate::sql::parse::{Ddl, Statement, TableName};
+use crate::types::canonical::{Canonical, Digest};
+use crate::types::identity::{
+    Invocation, Names, Random, RootId, RowExpectation, ServerUuid, TableUuid, operation_id, plan_digest,
+};
+use crate::types::limits::Deadlines;
 
 pub(crate) const TARGET: &str = "t";
 /// The predecessor of the first operation.
@@ -43,7 +43,7 @@ pub(crate) fn now(late: bool) -> Now {
 
 /// The first instant at which a permit is too old.
 pub(crate) fn later(begun: Now) -> Now {
-    let ms = crate::limits::DISPATCH_PERMIT_MS_MAX + 1;
+    let ms = crate::types::limits::DISPATCH_PERMIT_MS_MAX + 1;
     Now { boot_ms: begun.boot_ms + ms, wall_ms: begun.wall_ms + ms }
 }
 
@@ -177,8 +177,8 @@ pub(crate) fn healthy(members: usize) -> Health {
 }
 
 /// One member's answer, without tables.
-pub(crate) fn answer(shape: Shape, at: usize) -> Option<crate::ports::MemberAnswer> {
-    Some(crate::ports::MemberAnswer {
+pub(crate) fn answer(shape: Shape, at: usize) -> Option<crate::observation::members::MemberAnswer> {
+    Some(crate::observation::members::MemberAnswer {
         server_uuid: server(at)?,
         server_version: "25.8".into(),
         view: view(shape, at),

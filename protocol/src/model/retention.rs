@@ -8,11 +8,11 @@ use super::real;
 use super::state::{Config, Last, Stage, State};
 use crate::admission::Terms;
 use crate::driver::Driver;
+use crate::driver::intent::Intent;
 use crate::driver::upkeep::Upkeep;
-use crate::identity::{Action, RETIRED_INFIX};
-use crate::intent::Intent;
-use crate::phase::Phase;
 use crate::record::{Record, Retention};
+use crate::types::identity::{Action, RETIRED_INFIX};
+use crate::types::phase::Phase;
 
 pub(super) const ROLLBACK: usize = 1;
 /// Every move counts as this operation's, whoever makes it.

@@ -4,8 +4,8 @@ use super::configs::{self, soak};
 use super::explore::{Bounds, Explored, explore, memory_mib};
 use super::state::Config;
 use super::{absence, membership, repair_configs, retention};
-use crate::classify::Classification;
-use crate::phase::Phase;
+use crate::strategy::exchange::classify::Classification;
+use crate::types::phase::Phase;
 use std::collections::BTreeSet;
 use std::time::Instant;
 

@@ -8,7 +8,7 @@ use super::state::{Busy, Config, Last, Stage, State};
 use super::{database, effects};
 use crate::authority::Mutation;
 use crate::driver::{End, Memory};
-use crate::identity::{Action, ServerUuid};
+use crate::types::identity::{Action, ServerUuid};
 
 type Done = Result<(), String>;
 

@@ -9,7 +9,8 @@ mod facts;
 mod grants;
 mod join;
 mod names;
-pub(crate) mod new_server;
+#[doc(hidden)]
+pub mod new_server;
 pub(crate) mod outdated;
 mod parts;
 mod pins;

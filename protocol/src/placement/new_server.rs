@@ -2,7 +2,7 @@
 
 use super::definition::{for_replica, for_shard};
 use super::{CopiesAnswer, CopiesAsk, Found, MemberCopies};
-use crate::authority::local::Local;
+use crate::sql::local::Local;
 use crate::sql::parse::TableName;
 use crate::types::identity::{Names, ServerUuid};
 

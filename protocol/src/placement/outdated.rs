@@ -5,8 +5,8 @@
 
 use super::new_server::new_replica;
 use super::{CopiesAnswer, Found, MemberCopies};
-use crate::authority::local::Local;
 use crate::record::Slot;
+use crate::sql::local::Local;
 use crate::sql::parse::TableName;
 use crate::types::identity::{CANDIDATE_INFIX, RETIRED_INFIX, ServerUuid};
 
@@ -104,8 +104,10 @@ mod tests {
         let (_, text) = include_str!("../../tests/corpus/record/1-PREPARED").split_once('\n').unwrap();
         let mut payload: crate::record::Payload = serde_json::from_str(text).unwrap();
         payload.names.target = "t".into();
-        let (fence, phase) =
-            (crate::identity::FenceToken::draw(&real::random(0, 0, 0)), crate::phase::Phase::Completed);
+        let (fence, phase) = (
+            crate::types::identity::FenceToken::draw(&real::random(0, 0, 0)),
+            crate::types::phase::Phase::Completed,
+        );
         let record = Record { operation: payload.plan_digest, fence, phase, epoch: 0, payload };
         let joined = |server: &ServerUuid| joined[usize::from(Some(server) == real::server(1).as_ref())];
         let shown = |statement: &Local| match statement {

@@ -4,7 +4,7 @@ use super::names::{Role, Subject};
 use super::survey::Replica;
 use super::{Found, Part, Proofs, Round, Situation, blocked};
 use crate::admission::activity::{MemberActivity, feeders};
-use crate::admission::read_failures;
+use crate::observation::unread::read_failures;
 use crate::sql::local::Local;
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;

@@ -7,6 +7,7 @@
 //! | files | what they are about |
 //! |---|---|
 //! | `risk` | the risks that `spec.accept` can list |
+//! | `block_numbers` | which tables keep the block number of each row through merges |
 //! | `column`, `query`, `expression`, `aggregates` | columns, and the text of queries, expressions and aggregate functions |
 //! | `side`, `narrow_sum` | one table's engine, keys and TTLs, and its sums that can overflow |
 //! | `mapping`, `filter`, `dictionaries` | where each new column gets its value, and what `spec.where` and `spec.columns` may read |
@@ -24,41 +25,41 @@
 #![allow(missing_docs)]
 
 pub(crate) mod aggregates;
-pub(crate) mod backfill;
+pub mod backfill;
 pub(crate) mod block_numbers;
 pub(crate) mod bulk;
 pub(crate) mod changes;
-pub(crate) mod chunk;
-pub(crate) mod column;
-pub(crate) mod criteria;
-pub(crate) mod crowding;
+pub mod chunk;
+pub mod column;
+pub mod criteria;
+pub mod crowding;
 pub(crate) mod dictionaries;
-pub(crate) mod division;
+pub mod division;
 pub(crate) mod expiry;
 pub(crate) mod expression;
-pub(crate) mod feed;
+pub mod feed;
 pub(crate) mod filter;
-pub(crate) mod history;
-pub(crate) mod identity;
+pub mod history;
+pub mod identity;
 mod inserts;
 mod kafka;
-pub(crate) mod lookup;
-pub(crate) mod mapping;
-pub(crate) mod method;
-pub(crate) mod narrow_sum;
+pub mod lookup;
+pub mod mapping;
+pub mod method;
+pub mod narrow_sum;
 pub(crate) mod query;
-pub(crate) mod query_log;
+pub mod query_log;
 pub(crate) mod rebalance;
-pub(crate) mod redesign;
-pub(crate) mod refresh;
+pub mod redesign;
+pub mod refresh;
 pub(crate) mod replay;
-pub(crate) mod risk;
-pub(crate) mod sharding;
-pub(crate) mod side;
-pub(crate) mod sources;
-pub(crate) mod storage;
+pub mod risk;
+pub mod sharding;
+pub mod side;
+pub mod sources;
+pub mod storage;
 pub(crate) mod tails;
-pub(crate) mod threads;
-pub(crate) mod unit;
-pub(crate) mod workload;
-pub(crate) mod writers;
+pub mod threads;
+pub mod unit;
+pub mod workload;
+pub mod writers;

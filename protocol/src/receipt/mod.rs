@@ -11,7 +11,8 @@ mod history;
 mod live;
 mod seen;
 mod set;
-mod verify;
+#[doc(hidden)]
+pub mod verify;
 
 pub use crate::record::account::{Account, Sent, account};
 pub use crate::released::receipt_items::history;

@@ -2,7 +2,8 @@
 //! `v1` or `v2`. Section C of the protocol.
 
 mod absent;
-pub(crate) mod account;
+#[doc(hidden)]
+pub mod account;
 mod checked;
 mod codec;
 pub(crate) mod effect;
@@ -11,7 +12,8 @@ mod full;
 mod partial;
 mod placed;
 mod placement;
-pub(crate) mod rebuild;
+#[doc(hidden)]
+pub mod rebuild;
 mod references;
 pub(crate) mod repair;
 mod retention;

@@ -2,13 +2,13 @@
 
 pub mod data_type;
 pub(crate) mod distributed;
-pub(crate) mod engine;
-pub(crate) mod lexer;
-pub(crate) mod local;
-pub(crate) mod marks;
+pub mod engine;
+pub mod lexer;
+pub mod local;
+pub mod marks;
 pub(crate) mod parentheses;
-pub(crate) mod parse;
+pub mod parse;
 pub mod quoting;
-pub(crate) mod shape;
+pub mod shape;
 pub(crate) mod sharding_key;
 pub mod values;

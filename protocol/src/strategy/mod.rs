@@ -2,11 +2,11 @@
 //!
 //! The driver owns what all strategies share: the Keeper record, the permit and the order of reads.
 
-pub(crate) mod decision;
+pub mod decision;
 pub(crate) mod dispatches;
-pub(crate) mod exchange;
+pub mod exchange;
 pub(crate) mod partitions;
-pub(crate) mod planned;
+pub mod planned;
 pub(crate) mod repair;
 
 pub(crate) use exchange::{

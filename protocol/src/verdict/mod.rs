@@ -4,8 +4,10 @@
 mod bound;
 mod ended;
 pub mod evidence;
-pub(crate) mod follow;
-pub(crate) mod repair;
+#[doc(hidden)]
+pub mod follow;
+#[doc(hidden)]
+pub mod repair;
 mod set;
 
 pub use bound::named_inventory;

@@ -5,16 +5,17 @@
 use crate::support::build::{CANDIDATE, OLD, TARGET, admissible, fact, intent, record_in, server, view};
 use crate::support::stepper::Stepper;
 use crate::support::world::World;
-use publication_protocol::canonical::Digest;
-use publication_protocol::code::ErrorCode;
+use publication_protocol::admission::preflight::{Policy, PreflightAnswer};
 use publication_protocol::driver::{Call, End, Input, Memory, Requeue};
-use publication_protocol::finding::Severity;
-use publication_protocol::generation::{GenerationIdentity, NotAGeneration, TableFact};
-use publication_protocol::limits::{MEMBERS_MAX, RECORD_BYTES_MAX};
-use publication_protocol::phase::Phase;
-use publication_protocol::ports::{MemberAnswer, MembersAnswer, ReadFailure, Silence};
-use publication_protocol::preflight::{Policy, PreflightAnswer};
+use publication_protocol::observation::failure::{ReadFailure, Silence};
+use publication_protocol::observation::generation::{GenerationIdentity, NotAGeneration, TableFact};
+use publication_protocol::observation::members::{MemberAnswer, MembersAnswer};
 use publication_protocol::record::{RawRow, VersionedRow};
+use publication_protocol::types::canonical::Digest;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Severity;
+use publication_protocol::types::limits::{MEMBERS_MAX, RECORD_BYTES_MAX};
+use publication_protocol::types::phase::Phase;
 
 type Change = fn(&mut MembersAnswer);
 type BadInput = (&'static str, ErrorCode, Change);
@@ -271,7 +272,10 @@ fn generations() {
 #[test]
 fn health_and_rows() {
     use ErrorCode::{CandidateNotConverged, RowCountMismatch};
-    fn health(answer: &mut MembersAnswer, spoil: fn(&mut publication_protocol::ports::Health)) {
+    fn health(
+        answer: &mut MembersAnswer,
+        spoil: fn(&mut publication_protocol::observation::members::Health),
+    ) {
         second(answer).health.iter_mut().for_each(spoil);
     }
     let said = all(&[

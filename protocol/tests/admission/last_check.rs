@@ -3,9 +3,9 @@
 
 use crate::admission::tables::Change;
 use crate::support::build::{CANDIDATE, NEW, OLD, TARGET, admissible, answer, fact, record_in};
-use publication_protocol::phase::Phase;
-use publication_protocol::ports::ReadFailure;
-use publication_protocol::revalidation::{Revalidation, revalidate};
+use publication_protocol::admission::revalidation::{Revalidation, revalidate};
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::types::phase::Phase;
 
 // proves: D-1, C-10
 #[test]

@@ -6,18 +6,20 @@ use crate::support::build::{
     now, random, record_in, root, server,
 };
 use crate::support::facts::unobstructed;
+use publication_protocol::admission::preflight::{Policy, PreflightAnswer};
 use publication_protocol::authority::Mutation;
-use publication_protocol::code::ErrorCode;
+use publication_protocol::authority::control_table::{FacadeBinding, FacadeSeen};
+use publication_protocol::authority::read::AuthorityRead;
+use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::{Call, Driver, End, Input, Memory, Report, Standing, Tick, review};
-use publication_protocol::facade::{FacadeBinding, FacadeSeen};
-use publication_protocol::finding::{Finding, Severity};
-use publication_protocol::generation::TableFact;
-use publication_protocol::identity::{Names, RootId};
-use publication_protocol::intent::Intent;
-use publication_protocol::phase::Phase;
-use publication_protocol::ports::{AuthorityRead, MembersAnswer, ReadFailure};
-use publication_protocol::preflight::{Policy, PreflightAnswer};
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::generation::TableFact;
+use publication_protocol::observation::members::MembersAnswer;
 use publication_protocol::record::{Ending, Recent, Record, VersionedRow};
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::{Finding, Severity};
+use publication_protocol::types::identity::{Names, RootId};
+use publication_protocol::types::phase::Phase;
 
 /// What a pass comes to by reading alone.
 enum First {

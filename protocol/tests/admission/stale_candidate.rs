@@ -6,13 +6,15 @@ use crate::support::ports::Worker;
 use crate::support::world::World;
 use futures::executor::block_on;
 use publication_protocol::admission::Terms;
-use publication_protocol::code::ErrorCode;
+use publication_protocol::admission::age::{Creation, Creations};
+use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
+use publication_protocol::driver::ports::Catalog;
+use publication_protocol::driver::publisher::{Ports, Request, reconcile};
 use publication_protocol::driver::{End, ObjectState, Report, Tracker};
-use publication_protocol::ports::{Catalog, MembersAnswer, MembersAsk, ReadFailure};
-use publication_protocol::preflight::{PreflightAnswer, PreflightAsk};
-use publication_protocol::publisher::{Ports, Request, reconcile};
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::members::{MembersAnswer, MembersAsk};
 use publication_protocol::record::VersionedRow;
-use publication_protocol::unstable::{Creation, Creations};
+use publication_protocol::types::code::ErrorCode;
 
 /// Servers that tell these creation times.
 pub struct Dated<F>(pub Worker, pub F);
@@ -109,7 +111,7 @@ fn a_swap_by_another_operator_does_not_make_its_own_candidate_stale() {
     }
     // The record was read before that operator took it.
     let taken = || {
-        let row = build::record_in(publication_protocol::phase::Phase::InProgress, 2).encode();
+        let row = build::record_in(publication_protocol::types::phase::Phase::InProgress, 2).encode();
         world.lock().slot.push(VersionedRow { row, version: 2 });
         created(&[(OLD, 10, Some(1)), (NEW, 20, Some(2))])
     };

@@ -4,12 +4,12 @@ use crate::support::build::{CANDIDATE, NEW, TARGET, intent, intent_of, names, ow
 use crate::support::run::one;
 use crate::support::stepper::Stepper;
 use crate::support::world::{Execution, World};
-use publication_protocol::code::ErrorCode;
+use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::{Call, End, Input, Memory, Report, Requeue};
-use publication_protocol::identity::Names;
-use publication_protocol::intent::Intent;
-use publication_protocol::phase::Phase;
 use publication_protocol::record::{Record, VersionedRow};
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::identity::Names;
+use publication_protocol::types::phase::Phase;
 
 /// The object that asks, made at 1 000 ms, with a candidate of its own.
 fn asking() -> Intent {

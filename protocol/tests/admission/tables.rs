@@ -4,15 +4,16 @@
 use crate::support::build::{
     CANDIDATE, NEW, OLD, TARGET, admissible, fact, generation, healthy, inventory, names, record_in, server,
 };
+use publication_protocol::admission::revalidation::{Revalidation, revalidate};
 use publication_protocol::admission::{Bound, admit, unhealthy};
-use publication_protocol::code::ErrorCode;
-use publication_protocol::finding::{Finding, Severity};
-use publication_protocol::generation::{NotAGeneration, TableFact};
-use publication_protocol::identity::{RowExpectation, TableUuid};
-use publication_protocol::phase::Phase;
-use publication_protocol::ports::{Health, MembersAnswer, ReadFailure, Silence};
-use publication_protocol::remedies::{CANDIDATE_DIFFERS, TARGET_DIFFERS};
-use publication_protocol::revalidation::{Revalidation, revalidate};
+use publication_protocol::observation::failure::{ReadFailure, Silence};
+use publication_protocol::observation::generation::{NotAGeneration, TableFact};
+use publication_protocol::observation::members::{Health, MembersAnswer};
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::{Finding, Severity};
+use publication_protocol::types::identity::{RowExpectation, TableUuid};
+use publication_protocol::types::phase::Phase;
+use publication_protocol::types::remedies::{CANDIDATE_DIFFERS, TARGET_DIFFERS};
 
 pub type Change = fn(&mut MembersAnswer);
 
@@ -388,8 +389,8 @@ fn rows_must_be_counted_everywhere_and_meet_the_expectation() {
 // proves: B-2
 #[test]
 fn every_member_that_failed_alike_is_named_within_a_bound() {
-    use publication_protocol::admission::read_failures;
-    use publication_protocol::ports::ReadFailure::{Credentials, Unavailable};
+    use publication_protocol::observation::failure::ReadFailure::{Credentials, Unavailable};
+    use publication_protocol::observation::unread::read_failures;
     assert_eq!(read_failures(&[]), None);
     let failures = [
         ("h1:1".to_owned(), Unavailable),

@@ -9,12 +9,13 @@ use crate::support::run::until_end;
 use crate::support::world::World;
 use futures::executor::block_on;
 use publication_protocol::admission::Terms;
-use publication_protocol::canonical::Digest;
+use publication_protocol::admission::age::Creations;
+use publication_protocol::admission::writes::LastWrite;
+use publication_protocol::driver::intent::Intent;
+use publication_protocol::driver::publisher::{Ports, Request, reconcile};
 use publication_protocol::driver::{End, ObjectState, Tracker};
-use publication_protocol::intent::Intent;
-use publication_protocol::publisher::{Ports, Request, reconcile};
 use publication_protocol::record::Retention;
-use publication_protocol::unstable::{Creations, LastWrite};
+use publication_protocol::types::canonical::Digest;
 
 /// Both candidates were created in this second, and by this transaction.
 const CREATED: i64 = 20;

@@ -6,14 +6,14 @@ use crate::support::facts::{SECOND, one, says, table};
 use crate::support::run::until_quiet;
 use crate::support::stepper::Stepper;
 use crate::support::world::World;
-use publication_protocol::activity::{
+use publication_protocol::admission::activity::{
     ActivityAnswer, Forwarder, MemberActivity, QueuedInsert, RunningQuery, judge,
 };
-use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::{Call, End, Input, Memory, Report};
-use publication_protocol::finding::{Finding, Severity};
-use publication_protocol::phase::Phase;
-use publication_protocol::ports::ReadFailure;
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::{Finding, Severity};
+use publication_protocol::types::phase::Phase;
 
 /// The findings when the second member reports this.
 fn judged(change: impl FnOnce(&mut MemberActivity)) -> Vec<Finding> {

@@ -2,16 +2,16 @@
 
 use super::world::{Object, World, binding, format_1, no_answer, old_root};
 use crate::support::build::{CANDIDATE, intent, random, server};
+use publication_protocol::authority::control_table::{FACADE_TABLE, FacadeBinding};
 use publication_protocol::authority::{MutationAnswer, MutationOutcome};
-use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::Tick;
 use publication_protocol::driver::bootstrap::{
     Call, CreateOutcome, Input, LossOutcome, Memory, Publication, Report, Stage,
 };
-use publication_protocol::facade::{FACADE_TABLE, FacadeBinding};
-use publication_protocol::identity::RootId;
-use publication_protocol::intent::Intent;
-use publication_protocol::limits::BOOTSTRAP_AGAIN_MS;
+use publication_protocol::driver::intent::Intent;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::identity::RootId;
+use publication_protocol::types::limits::BOOTSTRAP_AGAIN_MS;
 
 /// The names of the calls, separated by spaces.
 fn names(calls: &[Call]) -> String {

@@ -1,20 +1,21 @@
 //! What the machine's calls act on. The world checks the safety rules itself, whenever something is written.
 
 use crate::support::build::{inventory, member, random, server};
+use publication_protocol::authority::control_table::{
+    BINDING_KEY, FACADE_TABLE, FacadeBinding, FacadeFact, FacadeSeen, FacadeTable,
+};
+use publication_protocol::authority::read::AuthorityRead;
 use publication_protocol::authority::{Mutation, MutationAnswer, MutationOutcome, Now};
 use publication_protocol::driver::Tick;
 use publication_protocol::driver::bootstrap::{
     Bootstrap, Call, CreateOutcome, Input, Memory, Progress, Publication, Readiness, Report, Stage,
     StartTime, Task,
 };
-use publication_protocol::facade::{
-    BINDING_KEY, FACADE_TABLE, FacadeBinding, FacadeFact, FacadeSeen, FacadeTable,
-};
-use publication_protocol::finding::Finding;
-use publication_protocol::identity::{CorrelationToken, RootId, ServerUuid};
-use publication_protocol::ports::{AuthorityRead, ReadFailure};
-use publication_protocol::queue::{ExceptionText, QueueRow};
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::queue::{ExceptionText, QueueRow};
 use publication_protocol::record::{RawRow, VersionedRow};
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::identity::{CorrelationToken, RootId, ServerUuid};
 use std::collections::BTreeMap;
 
 pub const REPLICAS: [usize; 2] = [0, 1];

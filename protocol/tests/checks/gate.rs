@@ -5,11 +5,11 @@
 use crate::support::contents::{Contents, Rows, approval};
 use futures::task::noop_waker;
 use publication_protocol::admission::checks::{ApprovalNeed, Audit, Check, CheckTerms, Test};
-use publication_protocol::canonical::Digest;
-use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::{Conclusion, End};
 use publication_protocol::receipt::{ExtendedDocument, Scene, of_extended};
 use publication_protocol::record::CheckOutcome;
+use publication_protocol::types::canonical::Digest;
+use publication_protocol::types::code::ErrorCode;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 

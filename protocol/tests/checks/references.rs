@@ -5,10 +5,10 @@ use crate::support::keys::{CHILD, Object, PARENT, Pass, Tables, named, reference
 use futures::task::noop_waker;
 use publication_protocol::admission::checks::ApprovalNeed;
 use publication_protocol::admission::references::CHILDREN_MAX;
-use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::{Conclusion, End, Tracker};
-use publication_protocol::phase::Phase;
 use publication_protocol::record::CheckOutcome;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::phase::Phase;
 use std::task::{Context, Poll};
 
 fn step(pass: &mut Pass) -> Option<(Conclusion, Tracker)> {

@@ -8,10 +8,10 @@ use publication_protocol::admission::checks::{
     Audit, Check, CheckTerms, ContentAnswer, ContentAsk, Measured, Measurement, MemberContent, Scan, Subject,
     Test, Unmeasured, audit,
 };
-use publication_protocol::code::ErrorCode;
-use publication_protocol::finding::{Finding, Severity};
-use publication_protocol::ports::{ReadFailure, Silence};
+use publication_protocol::observation::failure::{ReadFailure, Silence};
 use publication_protocol::record::CheckOutcome::{self, Failed, NotRun, Passed};
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::{Finding, Severity};
 
 const COLUMNS: [(&str, &str, &str); 3] =
     [("id", "UInt64", ""), ("note", "String", ""), ("twice", "UInt64", "ALIAS")];

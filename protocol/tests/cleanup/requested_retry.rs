@@ -3,8 +3,8 @@
 use crate::support::build::intent;
 use crate::support::run::Operator;
 use crate::support::world::World;
+use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::{End, Requeue, Tracker};
-use publication_protocol::intent::Intent;
 
 /// Passes until the driver no longer asks for the next one at once.
 fn settle(operator: &mut Operator, world: &World, intent: &Intent) -> End {

@@ -5,15 +5,15 @@ use crate::support::build::{CANDIDATE, DEADLINES, NEW, OLD, TARGET, intent};
 use crate::support::run::{one, until_quiet, until_quiet_with};
 use crate::support::stepper::Stepper;
 use crate::support::world::{Execution, Fault, World};
-use publication_protocol::classify::Classification;
-use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::{Call, End, Input, Memory, Report, Requeue};
-use publication_protocol::finding::Finding;
-use publication_protocol::limits::CLEANUP_EPOCHS_MAX;
-use publication_protocol::phase::Phase;
-use publication_protocol::ports::Health;
-use publication_protocol::remedies::KEPT_UNTIL_HEALTHY;
-use publication_protocol::sqltext::Ddl;
+use publication_protocol::observation::members::Health;
+use publication_protocol::sql::parse::Ddl;
+use publication_protocol::strategy::exchange::classify::Classification;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::limits::CLEANUP_EPOCHS_MAX;
+use publication_protocol::types::phase::Phase;
+use publication_protocol::types::remedies::KEPT_UNTIL_HEALTHY;
 
 fn pass(world: &World) -> Report {
     one(world, &intent(), Memory::default()).expect("no crash")

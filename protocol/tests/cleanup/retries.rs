@@ -4,10 +4,10 @@
 use crate::support::build::intent;
 use crate::support::run::{Process, until_quiet};
 use crate::support::world::{Fault, World};
-use publication_protocol::classify::Classification;
 use publication_protocol::driver::End;
-use publication_protocol::intent::Intent;
-use publication_protocol::phase::Phase;
+use publication_protocol::driver::intent::Intent;
+use publication_protocol::strategy::exchange::classify::Classification;
+use publication_protocol::types::phase::Phase;
 
 // proves: G-4, F-3
 #[test]

@@ -5,14 +5,14 @@ use crate::support::build::{intent, inventory, random, record_in, root};
 use crate::support::run::{one, until_quiet};
 use crate::support::stepper::Stepper;
 use crate::support::world::{Execution, World};
-use publication_protocol::code::ErrorCode;
+use publication_protocol::authority::control_table::FacadeBinding;
+use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::{Call, End, Input, Memory, Report, Requeue};
-use publication_protocol::facade::FacadeBinding;
-use publication_protocol::finding::Severity;
-use publication_protocol::identity::RootId;
-use publication_protocol::intent::Intent;
-use publication_protocol::phase::Phase;
 use publication_protocol::record::{RawRow, VersionedRow};
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Severity;
+use publication_protocol::types::identity::RootId;
+use publication_protocol::types::phase::Phase;
 
 fn pass(world: &World, intent: &Intent) -> Report {
     one(world, intent, Memory::default()).expect("no crash")

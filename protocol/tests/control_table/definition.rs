@@ -1,14 +1,14 @@
 //! B-5: a control table or a binding row that is not what the operator made, on one member: code, member and words.
 
-use publication_protocol::canonical::Digest;
-use publication_protocol::code::ErrorCode;
-use publication_protocol::facade::{
+use publication_protocol::authority::control_table::{
     FacadeBinding, FacadeDecision, FacadeFact, FacadeMemory, FacadeTable, decide,
 };
-use publication_protocol::identity::{Random, RootId};
-use publication_protocol::limits::RECORD_BYTES_MAX;
 use publication_protocol::record::RawRow;
-use publication_protocol::remedies::{FACADE_FOREIGN, FACADE_KEPT, FACADE_SCHEMA};
+use publication_protocol::types::canonical::Digest;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::identity::{Random, RootId};
+use publication_protocol::types::limits::RECORD_BYTES_MAX;
+use publication_protocol::types::remedies::{FACADE_FOREIGN, FACADE_KEPT, FACADE_SCHEMA};
 
 fn root(byte: u8) -> RootId {
     RootId::draw(&Random([byte; 32]))

@@ -1,8 +1,8 @@
 //! Corpus, mutation, and texts of what the codecs read.
 
 use crate::support::build::render as statement_text;
-use publication_protocol::queue::{ExceptionText, QueueRow};
-use publication_protocol::sqltext::{Statement, Token};
+use publication_protocol::observation::queue::{ExceptionText, QueueRow};
+use publication_protocol::sql::parse::{Statement, Token};
 use rand::Rng;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;

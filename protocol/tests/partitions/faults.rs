@@ -9,10 +9,10 @@ use crate::support::ports::Worker;
 use crate::support::verdicts::{rename_on_cluster, slot_name};
 use crate::support::world::Fault;
 use futures::executor::block_on;
-use publication_protocol::adjudicate::{Outcome, Ports, look_extended, pass_extended};
-use publication_protocol::code::ErrorCode;
+use publication_protocol::driver::verdict::{Outcome, Ports, look_extended, pass_extended};
 use publication_protocol::driver::{End, Memory, Requeue, Tracker};
-use publication_protocol::phase::Phase;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::phase::Phase;
 use publication_protocol::verdict::{Decision, Verdict};
 
 const FATES: [Fate; 7] =

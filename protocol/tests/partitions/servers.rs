@@ -4,23 +4,26 @@ use crate::support::build::{self, NEW, OLD, TARGET};
 use crate::support::facts::granted;
 use crate::support::ports::Worker;
 use crate::support::world::{Fault, Inner, Watch, World};
-use publication_protocol::activity::ActivityAnswer;
-use publication_protocol::admission::partitions::{
+use publication_protocol::admission::activity::ActivityAnswer;
+use publication_protocol::admission::preflight::rights::Right;
+use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
+use publication_protocol::authority::local::{LocalOutcome, LocalPermit, SyncAsk};
+use publication_protocol::authority::{DispatchPermit, Mutation};
+use publication_protocol::driver::ports::{Catalog, Ddl, Order, Processes, SendOutcome};
+use publication_protocol::observation::backlog::Backlog;
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::generation::TableFact;
+use publication_protocol::observation::members::{MembersAnswer, MembersAsk};
+use publication_protocol::observation::partitions::{
     MemberPartitions, PartedTable, PartitionAnswer, PartitionAsk, Parts, TableLog,
 };
-use publication_protocol::authority::local::{Local, LocalOutcome, LocalPermit, SyncAsk};
-use publication_protocol::authority::{DispatchPermit, Mutation};
-use publication_protocol::generation::TableFact;
-use publication_protocol::identity::{CorrelationToken, ServerUuid};
-use publication_protocol::phase::Phase;
-use publication_protocol::ports::{
-    Catalog, Ddl, MembersAnswer, MembersAsk, Order, Processes, ReadFailure, SendOutcome,
-};
-use publication_protocol::preflight::rights::Right;
-use publication_protocol::preflight::{Backlog, PreflightAnswer, PreflightAsk};
-use publication_protocol::queue::QueueRow;
+use publication_protocol::observation::queue::QueueRow;
 use publication_protocol::record::VersionedRow;
-use publication_protocol::sqltext::{self, Statement};
+use publication_protocol::sql::local::Local;
+use publication_protocol::sql::parse;
+use publication_protocol::sql::parse::Statement;
+use publication_protocol::types::identity::{CorrelationToken, ServerUuid};
+use publication_protocol::types::phase::Phase;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard};
 
@@ -127,9 +130,9 @@ impl Watch for Unjudged {
     fn acknowledged(&mut self, _: u32, _: &Mutation) {}
     fn sent(&mut self, _: &mut Inner, _: &str) {}
     fn queued(&mut self, _: &mut Inner, _: &str, statement: &Statement) {
-        assert!(!matches!(statement.ddl, sqltext::Ddl::Exchange { .. }), "partitions were swapped in whole");
+        assert!(!matches!(statement.ddl, parse::Ddl::Exchange { .. }), "partitions were swapped in whole");
     }
-    fn runs(&mut self, _: &mut Inner, _: u32, _: &str, _: &sqltext::Ddl) {}
+    fn runs(&mut self, _: &mut Inner, _: u32, _: &str, _: &parse::Ddl) {}
 }
 
 impl Servers {

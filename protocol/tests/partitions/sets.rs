@@ -8,16 +8,16 @@ use crate::support::verdicts::slot_name;
 use crate::support::world::Fault;
 use futures::FutureExt;
 use futures::executor::block_on;
-use publication_protocol::adjudicate::{self, Outcome, look_extended, pass_repair};
-use publication_protocol::canonical::Digest;
+use publication_protocol::driver::intent::Intent;
+use publication_protocol::driver::publisher::{Ports, Request};
 use publication_protocol::driver::set::{SetTracker, reconcile};
+use publication_protocol::driver::verdict::{self, Outcome, look_extended, pass_repair};
 use publication_protocol::driver::{End, Memory, ObjectState, Report};
-use publication_protocol::intent::Intent;
-use publication_protocol::phase::Phase;
-use publication_protocol::publisher::{Ports, Request};
 use publication_protocol::receipt::{Scene, of_extended, verify_extended};
-use publication_protocol::record::{Slot, VersionedRow};
-use publication_protocol::repair::{Direction, RepairVerdict};
+use publication_protocol::record::{Direction, Slot, VersionedRow};
+use publication_protocol::types::canonical::Digest;
+use publication_protocol::types::phase::Phase;
+use publication_protocol::verdict::repair::RepairVerdict;
 
 fn pass(servers: &Servers) -> Report {
     attempt(servers).expect("no crash")
@@ -56,7 +56,7 @@ fn run(servers: &Servers) -> Report {
 
 fn revert(servers: &Servers) {
     let (w, memory) = (Worker::new(&servers.world), &mut Memory::default());
-    let ports = adjudicate::Ports { control: &w, catalog: &w, ddl: &w, processes: &w, environment: &w };
+    let ports = verdict::Ports { control: &w, catalog: &w, ddl: &w, processes: &w, environment: &w };
     let found = block_on(look_extended(&slot_name(), DEADLINES, memory, &ports));
     let (afresh, _) = found.expect("everybody answers").expect("a record");
     let verdict =

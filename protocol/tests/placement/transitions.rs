@@ -7,18 +7,16 @@ use crate::support::build::{self, TARGET};
 use crate::support::proof::number;
 use crate::support::world::World as Publishing;
 use futures::executor::block_on;
-use publication_protocol::adjudicate;
-use publication_protocol::authority::local::Local;
-use publication_protocol::code::ErrorCode;
-use publication_protocol::driver::placement::{
-    Goal, Outcome, Ports, Remembered, Request, State, pass, preview,
-};
+use publication_protocol::driver::drift::Published;
+use publication_protocol::driver::placement::{Outcome, Ports, Remembered, Request, State, pass, preview};
 use publication_protocol::driver::upkeep::Upkeep;
-use publication_protocol::driver::{End, Memory, drift::Published};
-use publication_protocol::inventory::{Inventory, Member};
-use publication_protocol::phase::Phase;
-use publication_protocol::placement::{Step, Wish, keeps_pins};
+use publication_protocol::driver::{End, Memory, verdict};
+use publication_protocol::observation::inventory::{Inventory, Member};
+use publication_protocol::placement::{Goal, Step, Wish, keeps_pins};
 use publication_protocol::record::{Record, VersionedRow};
+use publication_protocol::sql::local::Local;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::phase::Phase;
 
 /// A few passes of one process.
 fn run(world: &World, goal: &Goal) -> Outcome {
@@ -328,9 +326,9 @@ fn only_a_verdict_gives_up_a_holder_and_never_the_last() {
     assert_eq!((open.open, world.lock().serving()), (Some(true), vec![0, 1, 2]));
 
     world.lock().all[0].down = false;
-    assert!(matches!(block_on(world.give_up(open.view.as_ref().unwrap())), adjudicate::Outcome::Refused(_)));
+    assert!(matches!(block_on(world.give_up(open.view.as_ref().unwrap())), verdict::Outcome::Refused(_)));
     world.lock().lose(0, false);
-    assert!(matches!(block_on(world.give_up(open.view.as_ref().unwrap())), adjudicate::Outcome::Applied(_)));
+    assert!(matches!(block_on(world.give_up(open.view.as_ref().unwrap())), verdict::Outcome::Applied(_)));
     settled(&world, &pinned(&[1, 2], true), &[1, 2]);
     assert_eq!(world.lock().registered, [1, 2].into());
 
@@ -340,9 +338,7 @@ fn only_a_verdict_gives_up_a_holder_and_never_the_last() {
     world.lock().crash(0);
     let view = run(&world, &pinned(&[1], true)).view.unwrap();
     let refused = block_on(world.give_up(&view));
-    assert!(
-        matches!(&refused, adjudicate::Outcome::Refused(why) if why.message.contains("only complete copy"))
-    );
+    assert!(matches!(&refused, verdict::Outcome::Refused(why) if why.message.contains("only complete copy")));
 }
 
 // proves: V-2, V-3

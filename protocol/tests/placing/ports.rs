@@ -2,26 +2,28 @@
 
 use super::servers::{Late, SERVERS, Server, Servers, Table};
 use crate::support::build::{self, OLD, TARGET};
-use publication_protocol::activity::{ActivityAnswer, Forwarder, MemberActivity, RunningQuery};
-use publication_protocol::adjudicate::{self, SlotName};
-use publication_protocol::authority::local::{Local, LocalOutcome, LocalPermit, SyncAsk};
+use publication_protocol::admission::activity::{ActivityAnswer, Forwarder, MemberActivity, RunningQuery};
+use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
+use publication_protocol::authority::control_table::FacadeSeen;
+use publication_protocol::authority::local::{LocalOutcome, LocalPermit, SyncAsk};
+use publication_protocol::authority::read::AuthorityRead;
 use publication_protocol::authority::{DispatchPermit, Mutation, MutationAnswer, MutationOutcome, Now};
 use publication_protocol::driver::Memory;
 use publication_protocol::driver::placement::{
-    self, Finalize, Goal, Outcome, Ports, Remembered, Request, View, finalize,
+    self, Finalize, Outcome, Ports, Remembered, Request, View, finalize,
 };
-use publication_protocol::facade::FacadeSeen;
-use publication_protocol::generation::{NotAGeneration, TableFact};
-use publication_protocol::identity::{CorrelationToken, Random, ServerUuid};
-use publication_protocol::placement::{CopiesAnswer, CopiesAsk, Found, MemberCopies, Part, Wish};
-use publication_protocol::ports::{
-    AuthorityRead, Catalog, ControlTable, Ddl, Environment, MembersAnswer, MembersAsk, Order, ReadFailure,
-    SendOutcome,
-};
-use publication_protocol::preflight::{Backlog, PreflightAnswer, PreflightAsk};
-use publication_protocol::queue::QueueRow;
+use publication_protocol::driver::ports::{Catalog, ControlTable, Ddl, Environment, Order, SendOutcome};
+use publication_protocol::driver::verdict::{self, SlotName};
+use publication_protocol::observation::backlog::Backlog;
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::generation::{NotAGeneration, TableFact};
+use publication_protocol::observation::members::{MembersAnswer, MembersAsk};
+use publication_protocol::observation::queue::QueueRow;
+use publication_protocol::placement::{CopiesAnswer, CopiesAsk, Found, Goal, MemberCopies, Part, Wish};
 use publication_protocol::record::VersionedRow;
-use publication_protocol::sqltext::TableName;
+use publication_protocol::sql::local::Local;
+use publication_protocol::sql::parse::TableName;
+use publication_protocol::types::identity::{CorrelationToken, Random, ServerUuid};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::Poll;
 
@@ -92,7 +94,7 @@ impl World {
     }
 
     /// A person quotes this status in a `PlacementFinalized` verdict.
-    pub async fn give_up(&self, view: &View) -> adjudicate::Outcome {
+    pub async fn give_up(&self, view: &View) -> verdict::Outcome {
         let uid = format!("verdict-{}", self.lock().next());
         let verdict = Finalize::new(uid, view.operation.unwrap(), view.evidence.unwrap());
         finalize(&slot(), &verdict, &mut Memory::default(), (self, self, self)).await

@@ -1,11 +1,12 @@
 //! The servers, Keeper and the network. Every statement is judged here, from the tables alone.
 
 use crate::support::build::{self, TARGET};
-use publication_protocol::authority::local::{Local, LocalOutcome};
+use publication_protocol::authority::local::LocalOutcome;
 use publication_protocol::authority::{Mutation, MutationOutcome};
-use publication_protocol::identity::ServerUuid;
-use publication_protocol::inventory::{Inventory, Member};
+use publication_protocol::observation::inventory::{Inventory, Member};
 use publication_protocol::record::{Extension, Record, VersionedRow};
+use publication_protocol::sql::local::Local;
+use publication_protocol::types::identity::ServerUuid;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub const SERVERS: usize = 3;

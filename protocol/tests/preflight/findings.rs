@@ -6,12 +6,12 @@ use crate::support::build::{CANDIDATE, TARGET, intent};
 use crate::support::facts::{SECOND, is_of_candidate, judged, one, says, table, unobstructed};
 use crate::support::stepper::Stepper;
 use crate::support::world::World;
-use publication_protocol::code::ErrorCode;
-use publication_protocol::driver::{Call, End, Input};
-use publication_protocol::finding::Severity;
-use publication_protocol::preflight::{
+use publication_protocol::admission::preflight::{
     ConfiguredDictionary, Definition, DependentKind, Grant, MemberFacts, Policy, PreflightAnswer,
 };
+use publication_protocol::driver::{Call, End, Input};
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Severity;
 use std::collections::BTreeSet;
 
 type Change<'a> = &'a dyn Fn(&mut PreflightAnswer);

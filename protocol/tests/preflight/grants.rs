@@ -2,10 +2,12 @@
 #![allow(clippy::panic)]
 
 use crate::support::facts::{SECOND, granted, judged, one, says, table};
-use publication_protocol::code::ErrorCode;
-use publication_protocol::finding::Severity;
-use publication_protocol::preflight::rights::{DatabaseScope, Grantee, Object, Right, Told, statements};
-use publication_protocol::preflight::{Grant, cluster_rights};
+use publication_protocol::admission::preflight::rights::{
+    DatabaseScope, Grantee, Object, Right, Told, statements,
+};
+use publication_protocol::admission::preflight::{Grant, cluster_rights};
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Severity;
 
 fn scoped(access: &str, database: &str, on: Option<&str>) -> Grant {
     Grant { database: Some(database.into()), table: on.map(Into::into), ..granted(access) }

@@ -1,10 +1,10 @@
 //! What a server leaves out of its system tables without an error.
 
 use crate::support::facts::{SECOND, granted, judged, one, says, table};
-use publication_protocol::code::ErrorCode;
-use publication_protocol::finding::Severity;
-use publication_protocol::preflight::{Definition, DependentKind, Grant};
-use publication_protocol::unstable::FILTERED_SYSTEM_TABLE;
+use publication_protocol::admission::preflight::hidden::FILTERED_SYSTEM_TABLE;
+use publication_protocol::admission::preflight::{Definition, DependentKind, Grant};
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Severity;
 
 fn undefined(database: &str, name: &str, engine: &str) -> Definition {
     Definition { name: table(database, name), engine: engine.into(), create_query: String::new() }

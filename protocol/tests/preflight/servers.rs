@@ -4,16 +4,16 @@
 use crate::support::build::{ALIEN, CANDIDATE, TARGET, admissible, fact, inventory, names};
 use crate::support::facts::{SECOND, judged, one, says, table, unobstructed};
 use publication_protocol::admission::admit;
-use publication_protocol::code::ErrorCode;
-use publication_protocol::finding::Severity;
-use publication_protocol::generation::TableFact;
-use publication_protocol::identity::RowExpectation;
-use publication_protocol::ports::{MembersAnswer, ReadFailure};
-use publication_protocol::preflight::rights::Right;
-use publication_protocol::preflight::{
-    Backlog, Definition, EntryState, FailedRead, PreflightAnswer, Subject, backlog,
-};
-use publication_protocol::remedies;
+use publication_protocol::admission::preflight::rights::Right;
+use publication_protocol::admission::preflight::{Definition, FailedRead, PreflightAnswer, Subject, backlog};
+use publication_protocol::observation::backlog::{Backlog, EntryState};
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::generation::TableFact;
+use publication_protocol::observation::members::MembersAnswer;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Severity;
+use publication_protocol::types::identity::RowExpectation;
+use publication_protocol::types::remedies;
 
 type Change = fn(&mut PreflightAnswer);
 

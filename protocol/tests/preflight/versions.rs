@@ -2,9 +2,9 @@
 #![allow(clippy::panic)]
 
 use crate::support::facts::{SECOND, judged, judged_with, one, says};
-use publication_protocol::code::ErrorCode;
-use publication_protocol::finding::Severity;
-use publication_protocol::preflight::{Accepted, PreflightAnswer};
+use publication_protocol::admission::preflight::{Accepted, PreflightAnswer};
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Severity;
 
 const FIRST: &str = "h1:9000 (replica 1)";
 

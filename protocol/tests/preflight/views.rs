@@ -2,9 +2,9 @@
 
 use crate::support::build::{CANDIDATE, TARGET};
 use crate::support::facts::{judged, one, says, table};
-use publication_protocol::finding::{Finding, Severity};
-use publication_protocol::preflight::{ConfiguredDictionary, Definition, DependentKind};
-use publication_protocol::unstable::readers_of;
+use publication_protocol::admission::preflight::aftermath::readers_of;
+use publication_protocol::admission::preflight::{ConfiguredDictionary, Definition, DependentKind};
+use publication_protocol::types::finding::{Finding, Severity};
 
 const COLUMNS: &str = "`id` UInt32, `price` Decimal(9, 2) DEFAULT [1, 2][1], `day` Date MATERIALIZED today()";
 const EVERY_KIND: &[DependentKind] = &[

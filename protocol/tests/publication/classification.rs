@@ -1,10 +1,12 @@
 //! F: every cell, by enumeration against an oracle written as the contract's table is.
 
-use publication_protocol::classify::{Cause, Classification, CleanupBlock, QueueSummary, classify};
-use publication_protocol::code::ErrorCode;
-use publication_protocol::phase::Phase;
-use publication_protocol::queue::QueueDoubt;
-use publication_protocol::replica::{Found, MemberState, Mismatch};
+use publication_protocol::observation::queue::QueueDoubt;
+use publication_protocol::strategy::exchange::classify::{
+    Cause, Classification, CleanupBlock, QueueSummary, classify,
+};
+use publication_protocol::strategy::exchange::replica::{Found, MemberState, Mismatch};
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::phase::Phase;
 
 fn states() -> Vec<MemberState> {
     let unknown = |found| MemberState::Unknown(Mismatch { name: "t".into(), found });

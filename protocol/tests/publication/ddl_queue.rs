@@ -2,12 +2,12 @@
 #![allow(clippy::panic)]
 
 use crate::support::build::{queue_row, record_in};
-use publication_protocol::limits::ENTRY_BYTES_MAX;
-use publication_protocol::phase::Phase;
-use publication_protocol::queue::{
+use publication_protocol::observation::queue::{
     Binding, ExceptionText, HostResult, QueueDoubt, QueueRow, QueueView, Sought, host_result, view,
 };
 use publication_protocol::record::Record;
+use publication_protocol::types::limits::ENTRY_BYTES_MAX;
+use publication_protocol::types::phase::Phase;
 
 // proves: E, O08
 #[test]

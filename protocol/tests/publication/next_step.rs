@@ -4,14 +4,15 @@
 use crate::support::build::{
     CANDIDATE, DEADLINES, RETIRED, account, dispatched, now, random, record_in, server,
 };
-use publication_protocol::classify::{Classification, CleanupBlock};
-use publication_protocol::identity::Action;
-use publication_protocol::limits::CLEANUP_EPOCHS_MAX;
-use publication_protocol::phase::Phase;
-use publication_protocol::queue::{QueueDoubt, QueueView, Receipt};
+use publication_protocol::observation::queue::{QueueDoubt, QueueView, Receipt};
 use publication_protocol::record::Record;
-use publication_protocol::replica::MemberState;
-use publication_protocol::step::{Allowance, Decision, Evidence, Step, step};
+use publication_protocol::strategy::decision::{Allowance, Decision, Evidence, Step};
+use publication_protocol::strategy::exchange::classify::{Classification, CleanupBlock};
+use publication_protocol::strategy::exchange::replica::MemberState;
+use publication_protocol::strategy::exchange::step::step;
+use publication_protocol::types::identity::Action;
+use publication_protocol::types::limits::CLEANUP_EPOCHS_MAX;
+use publication_protocol::types::phase::Phase;
 
 fn stepped(record: &Record, state: &MemberState, queues: Vec<(u64, QueueView)>) -> Step {
     stepped_with(record, [state.clone(), state.clone()], queues)

@@ -6,9 +6,9 @@ use crate::support::run::until_quiet;
 use crate::support::stepper::Stepper;
 use crate::support::world::World;
 use publication_protocol::authority::{MutationAnswer, MutationOutcome};
-use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::{Call, End, Input};
-use publication_protocol::sqltext::{Ddl, TableName};
+use publication_protocol::sql::parse::{Ddl, TableName};
+use publication_protocol::types::code::ErrorCode;
 
 fn table(name: &str) -> TableName {
     TableName { database: "db".into(), table: name.into() }

@@ -4,12 +4,12 @@
 use crate::support::build::{NEW, OLD, TARGET, intent};
 use crate::support::run::Process;
 use crate::support::world::{Execution, SendError, World};
-use publication_protocol::code::ErrorCode::{AccessDenied, CapabilityMissing, EndpointUnavailable};
+use publication_protocol::authority::refusal::ErrorResponse::{self, Own, Relayed};
+use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::{End, Report, Requeue};
-use publication_protocol::intent::Intent;
-use publication_protocol::phase::Phase;
-use publication_protocol::ports::ReadFailure;
-use publication_protocol::refusal::ErrorResponse::{self, Own, Relayed};
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::types::code::ErrorCode::{AccessDenied, CapabilityMissing, EndpointUnavailable};
+use publication_protocol::types::phase::Phase;
 
 fn answering(action: &'static str, response: ErrorResponse, enqueued: bool) -> (World, Process) {
     let world = World::new(2, true);

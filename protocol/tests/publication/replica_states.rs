@@ -4,11 +4,14 @@
 use crate::support::build::{
     ALIEN, CANDIDATE, NEW, OLD, RETIRED, TARGET, answer, fact, generation, prepared, record_in, server,
 };
-use publication_protocol::generation::{GenerationIdentity, NotAGeneration, TableFact};
-use publication_protocol::phase::Phase;
-use publication_protocol::ports::{MembersAnswer, ReadFailure};
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::generation::{GenerationIdentity, NotAGeneration, TableFact};
+use publication_protocol::observation::members::MembersAnswer;
 use publication_protocol::record::Record;
-use publication_protocol::replica::{Found, MemberState, Mismatch, member_state, observe};
+use publication_protocol::strategy::exchange::replica::{
+    Found, MemberState, Mismatch, member_state, observe,
+};
+use publication_protocol::types::phase::Phase;
 use std::collections::BTreeMap;
 
 type Places<'a> = &'a [(&'a str, Option<u64>)];
@@ -117,7 +120,7 @@ fn two_tables_under_retired_names_are_unknown() {
     let record = crate::support::build::dispatched(
         crate::support::build::account(record_in(Phase::RetirePending, 2)),
         Phase::RetirePending,
-        publication_protocol::identity::Action::Retire,
+        publication_protocol::types::identity::Action::Retire,
         CANDIDATE,
         Some("t__retired_0000000000000002"),
     );

@@ -3,12 +3,12 @@
 use crate::support::build::{
     CANDIDATE, RETIRED, TARGET, dispatched, names, prepared, queue_row, record_in, render,
 };
-use publication_protocol::identity::Action;
-use publication_protocol::phase::Phase;
-use publication_protocol::planned_statements;
-use publication_protocol::queue::{QueueDoubt, QueueView};
+use publication_protocol::observation::queue::{QueueDoubt, QueueView};
 use publication_protocol::record::{Record, RecordError};
-use publication_protocol::sqltext::Ddl;
+use publication_protocol::sql::parse::Ddl;
+use publication_protocol::strategy::planned_statements;
+use publication_protocol::types::identity::Action;
+use publication_protocol::types::phase::Phase;
 
 const NEVER_GIVEN: &str = "t__retired_00000000000000ff";
 

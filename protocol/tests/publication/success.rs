@@ -4,8 +4,8 @@ use crate::support::build::{CANDIDATE, NEW, TARGET, intent};
 use crate::support::run::{one, until_quiet};
 use crate::support::world::{Counts, World};
 use publication_protocol::driver::{End, Requeue};
-use publication_protocol::phase::Phase;
-use publication_protocol::replica::MemberState;
+use publication_protocol::strategy::exchange::replica::MemberState;
+use publication_protocol::types::phase::Phase;
 
 // proves: G-3, G-5, D-6, C-3
 #[test]

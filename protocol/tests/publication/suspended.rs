@@ -4,10 +4,10 @@ use crate::support::build::{NEW, OLD, TARGET, intent};
 use crate::support::run::{one, until_quiet};
 use crate::support::stepper::Stepper;
 use crate::support::world::{Execution, World};
-use publication_protocol::classify::Classification;
+use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::{End, Held, Memory, Report};
-use publication_protocol::intent::Intent;
-use publication_protocol::phase::Phase;
+use publication_protocol::strategy::exchange::classify::Classification;
+use publication_protocol::types::phase::Phase;
 
 fn suspended() -> Intent {
     Intent { suspended: true, ..intent() }

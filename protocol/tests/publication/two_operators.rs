@@ -5,9 +5,9 @@ use crate::support::build::{NEW, TARGET, intent, intent_of, names};
 use crate::support::ports::Worker;
 use crate::support::run::{Pass, begin, finish, poll, until_quiet};
 use crate::support::world::World;
+use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::{End, Memory, Report};
-use publication_protocol::intent::Intent;
-use publication_protocol::phase::Phase;
+use publication_protocol::types::phase::Phase;
 
 fn worker(world: &World, intent: &Intent) -> Pass {
     begin(Worker::yielding(world), intent.clone(), Memory::default())

@@ -5,7 +5,7 @@ use super::run::{Run, STEPS};
 use super::table::{CORRECTED, REPLICAS, Table};
 use super::task::{SOURCE, Task};
 use crate::support::build::OLD;
-use publication_protocol::unstable::rebuild::{Ending, Stage};
+use publication_protocol::record::rebuild::{Ending, Stage};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// With a TTL: once the record is in this stage, drops the last part but one and merges its neighbours. Gives what the runs have met.

@@ -4,8 +4,8 @@ use super::table::{ATTACHED, Tables, partition_of};
 use super::task::{FEEDER, SOURCE, Task, shard_of_server};
 use crate::support::build::{OLD, TARGET};
 use crate::support::world::Inner;
-use publication_protocol::unstable::rebuild::Mark;
-use publication_protocol::unstable::server_error::{ALL_CONNECTION_TRIES_FAILED, TOO_MANY_PARTS};
+use publication_protocol::sql::marks::Mark;
+use publication_protocol::types::server_error::{ALL_CONNECTION_TRIES_FAILED, TOO_MANY_PARTS};
 use std::collections::BTreeSet;
 
 /// Most queued rows wait this long, unless their queue is flushed.

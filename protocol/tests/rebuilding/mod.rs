@@ -14,7 +14,8 @@ mod task;
 mod workload;
 
 use crate::support::proof::number;
-use publication_protocol::unstable::rebuild::{Mark, Stage};
+use publication_protocol::record::rebuild::Stage;
+use publication_protocol::sql::marks::Mark;
 use task::Task;
 
 // proves: Y-2, Y-3, Y-4, Y-6, Y-7, Y-8, Y-15

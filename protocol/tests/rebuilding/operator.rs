@@ -6,15 +6,14 @@ use super::workload::WORKLOAD;
 use crate::support::build;
 use crate::support::repairing::Reader;
 use publication_protocol::admission::Terms;
-use publication_protocol::driver::{End, ObjectState, Report as Published, Tracker};
-use publication_protocol::intent::Intent;
-use publication_protocol::ports::{ControlTable, Environment};
-use publication_protocol::preflight::rights::DatabaseScope;
-use publication_protocol::publisher;
-use publication_protocol::rule::Rule;
-use publication_protocol::unstable::rebuild::{
-    Memory, Readiness, Report, Request, Risk, Wish, pass, rebuild_key,
-};
+use publication_protocol::admission::preflight::rights::DatabaseScope;
+use publication_protocol::driver::intent::Intent;
+use publication_protocol::driver::ports::{ControlTable, Environment};
+use publication_protocol::driver::rebuild::{Memory, Readiness, Report, Request, Wish, pass};
+use publication_protocol::driver::{End, ObjectState, Report as Published, Tracker, publisher};
+use publication_protocol::rebuild::risk::Risk;
+use publication_protocol::record::rebuild::rebuild_key;
+use publication_protocol::types::rule::Rule;
 use std::collections::BTreeSet;
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
@@ -115,9 +114,10 @@ impl Objects {
         self.has_published = matches!(report.end, End::Succeeded | End::Failed);
         self.readiness = Some(match error {
             Some(why) if report.end == End::Failed => Readiness::Failed(why),
-            error => {
-                Readiness::of(error.as_ref().and_then(publication_protocol::finding::Finding::cause), error)
-            }
+            error => Readiness::of(
+                error.as_ref().and_then(publication_protocol::types::finding::Finding::cause),
+                error,
+            ),
         });
     }
 }

@@ -8,26 +8,38 @@ use crate::support::build::{self, OLD, TARGET};
 use crate::support::facts::table;
 use crate::support::ports::{Worker, give_way};
 use crate::support::world::{Fault, Inner};
-use publication_protocol::activity::{ActivityAnswer, MemberActivity, RunningQuery};
+use publication_protocol::admission::activity::{ActivityAnswer, MemberActivity, RunningQuery};
 use publication_protocol::admission::distribution::{Layout, LayoutAnswer, LayoutAsk};
-use publication_protocol::admission::read_failure;
+use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::authority::Now;
 use publication_protocol::authority::local::{LocalOutcome, SyncAsk};
-use publication_protocol::finding::Finding;
-use publication_protocol::identity::{Names, Random, ServerUuid};
-use publication_protocol::ports::{
-    Catalog, ControlTable, Environment, MembersAnswer, MembersAsk, ReadFailure,
+use publication_protocol::driver::ports::{Catalog, ControlTable, Environment};
+use publication_protocol::driver::rebuild::View;
+use publication_protocol::driver::rebuild::port::{
+    Background, Change, Comparison, Description, Dictionary, Effort, Logged, Order, Question, Reading,
+    RebuildPort, Statement, Tally, Writes,
 };
-use publication_protocol::preflight::{PreflightAnswer, PreflightAsk};
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::members::{MembersAnswer, MembersAsk};
+use publication_protocol::observation::mutation::Mutation;
+use publication_protocol::observation::parts::{Part, PartFacts, Parts};
+use publication_protocol::observation::rebuild::{Both, Server, SnapshotRequest, Table, TableSnapshot};
+use publication_protocol::observation::unread::read_failure;
+use publication_protocol::rebuild::backfill::losses::Past;
+use publication_protocol::rebuild::column::Column;
+use publication_protocol::rebuild::identity::Scan;
+use publication_protocol::rebuild::method::Method;
+use publication_protocol::rebuild::query_log::{Seen, Writer};
+use publication_protocol::rebuild::redesign::clue::Clue;
+use publication_protocol::rebuild::refresh::Refresh;
+use publication_protocol::rebuild::side::Structure;
+use publication_protocol::rebuild::storage::Storage;
+use publication_protocol::rebuild::workload::{Occupant, Scheduler, Traffic};
 use publication_protocol::record::VersionedRow;
-use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::rebuild::{
-    Background, Both, Change, Clue, Column, Comparison, Description, Dictionary, Effort, Logged, Method,
-    Mutation, Occupant, Order, Part, PartFacts, Parts, Past, Question, Reading, RebuildPort, Refresh, Scan,
-    Scheduler, Seen, Server, SnapshotRequest, Statement, Storage, Structure, Table, TableSnapshot, Tally,
-    Traffic, View, Writer, Writes,
-};
-use publication_protocol::unstable::server_error::{ALL_CONNECTION_TRIES_FAILED, QueryError};
+use publication_protocol::sql::parse::TableName;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::identity::{Names, Random, ServerUuid};
+use publication_protocol::types::server_error::{ALL_CONNECTION_TRIES_FAILED, QueryError};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 

@@ -6,11 +6,14 @@ use super::table::{Part, Replica, Tables, covers, hash, partition_of};
 use super::task::{TWO_SHARDS, Task, shard_of_server};
 use crate::support::build::OLD;
 use crate::support::world::Inner;
-use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::rebuild::{
-    Across, Chunk, Comparison, Keys, LAST_HOUR, Loss, Method, Question, Ranges, Reading, Tally,
-};
-use publication_protocol::unstable::server_error::{
+use publication_protocol::driver::rebuild::port::{Comparison, Question, Reading, Tally};
+use publication_protocol::rebuild::chunk::{Across, Chunk, Ranges};
+use publication_protocol::rebuild::criteria::LAST_HOUR;
+use publication_protocol::rebuild::division::Keys;
+use publication_protocol::rebuild::history::Loss;
+use publication_protocol::rebuild::method::Method;
+use publication_protocol::sql::parse::TableName;
+use publication_protocol::types::server_error::{
     ALL_CONNECTION_TRIES_FAILED, QUERY_CACHE_USED_WITH_NONDETERMINISTIC_FUNCTIONS,
 };
 

@@ -7,9 +7,12 @@ use super::workload::Admission;
 use crate::support::build::OLD;
 use crate::support::world::Inner;
 use publication_protocol::authority::local::LocalOutcome;
-use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::rebuild::{Change, Chunk, Mark, Method, Order, Statement};
-use publication_protocol::unstable::server_error::{
+use publication_protocol::driver::rebuild::port::{Change, Order, Statement};
+use publication_protocol::rebuild::chunk::Chunk;
+use publication_protocol::rebuild::method::Method;
+use publication_protocol::sql::marks::Mark;
+use publication_protocol::sql::parse::TableName;
+use publication_protocol::types::server_error::{
     ALL_CONNECTION_TRIES_FAILED, TIMEOUT_EXCEEDED, TOO_MANY_PARTS, UNKNOWN_TABLE,
 };
 use std::collections::{BTreeMap, BTreeSet};

@@ -3,9 +3,10 @@
 use super::table::REPLICAS;
 use crate::support::build::{OLD, TARGET};
 use crate::support::facts::table;
-use publication_protocol::activity::Forwarder;
-use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::rebuild::{Table, Variant};
+use publication_protocol::admission::activity::Forwarder;
+use publication_protocol::observation::rebuild::Table;
+use publication_protocol::record::rebuild::Variant;
+use publication_protocol::sql::parse::TableName;
 use std::collections::BTreeSet;
 
 /// A materialized view passes its rows to the target. It stores them only in a backfill.

@@ -5,11 +5,12 @@ use crate::support::build::{OLD, TARGET, generation, intent, record_in, server};
 use crate::support::run::{Receipts, one, until_quiet};
 use crate::support::verdicts::{applied, decide, make_private, see, swap_with_private};
 use crate::support::world::World;
-use publication_protocol::phase::Phase;
-use publication_protocol::ports::MembersAnswer;
-use publication_protocol::receipt::{self, Document, Flaw, Scene, account, compare, verify};
+use publication_protocol::observation::members::MembersAnswer;
+use publication_protocol::receipt::{self, Document, Flaw, Scene, compare, verify};
+use publication_protocol::record::account::account;
 use publication_protocol::record::{Ending, Recent, Record, Slot};
-use publication_protocol::replica::MemberState;
+use publication_protocol::strategy::exchange::replica::MemberState;
+use publication_protocol::types::phase::Phase;
 use publication_protocol::verdict::Decision;
 use std::collections::BTreeMap;
 
@@ -235,7 +236,7 @@ fn a_receipt_of_an_earlier_operation_is_compared_with_the_slots_history() {
     let document = completed();
     let version = document.record_version;
     let mut next = record_in(Phase::Completed, 2);
-    next.operation = publication_protocol::canonical::Digest::of_bytes(b"the next one");
+    next.operation = publication_protocol::types::canonical::Digest::of_bytes(b"the next one");
     let slot = |recent: Vec<Recent>| {
         let mut record = next.clone();
         record.payload.recent = recent;
@@ -264,7 +265,7 @@ fn a_receipt_of_an_earlier_operation_is_compared_with_the_slots_history() {
     };
     let said = |contradicted: &str, drifted: &str| (contradicted.to_owned(), drifted.to_owned());
     assert_eq!(found(vec![own.clone()]), said("", "Superseded"));
-    let other = publication_protocol::canonical::Digest::of_bytes(b"x");
+    let other = publication_protocol::types::canonical::Digest::of_bytes(b"x");
     let differs = said("RecordDiffers", "Superseded");
     assert_eq!(found(vec![Recent { receipt: Some(other), ..own.clone() }]), differs);
     assert_eq!(found(vec![Recent { desired: other, ..own.clone() }]), differs);
@@ -314,7 +315,10 @@ fn the_history_tells_how_a_statement_that_took_long_was_classified() {
 #[test]
 fn a_verdict_on_a_completed_operation_leaves_its_receipt_true() {
     let world = World::new(2, true);
-    let row = publication_protocol::facade::FacadeBinding::of(&crate::support::build::inventory(2)).encode();
+    let row = publication_protocol::authority::control_table::FacadeBinding::of(
+        &crate::support::build::inventory(2),
+    )
+    .encode();
     world.lock().binding = vec![publication_protocol::record::VersionedRow { row, version: 0 }];
     let document = receipt_of(&world);
     let reprinted = crate::support::build::NEW + crate::support::build::REPRINTED;

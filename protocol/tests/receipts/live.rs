@@ -4,14 +4,14 @@
 use crate::support::build::{ALIEN, NEW, RETIRED, TARGET, account, answer, intent, record_in, server};
 use crate::support::run::one;
 use crate::support::world::{Execution, World};
-use publication_protocol::canonical::Digest;
 use publication_protocol::driver::Memory;
-use publication_protocol::generation::GenerationIdentity;
-use publication_protocol::phase::Phase;
-use publication_protocol::ports::MembersAnswer;
+use publication_protocol::observation::generation::GenerationIdentity;
+use publication_protocol::observation::members::MembersAnswer;
 use publication_protocol::receipt::{self, Document, Scene, compare, verify};
 use publication_protocol::record::{Payload, Record, Slot, VerdictNote};
-use publication_protocol::replica::MemberState;
+use publication_protocol::strategy::exchange::replica::MemberState;
+use publication_protocol::types::canonical::Digest;
+use publication_protocol::types::phase::Phase;
 
 fn slot(record: Record, version: u64) -> Slot {
     Slot { record, version }

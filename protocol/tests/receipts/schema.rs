@@ -7,9 +7,9 @@ use crate::support::keys::{CHILD, PARENT};
 use crate::support::run::{Receipts, until_quiet};
 use crate::support::verdicts::{applied, decide, make_private, swap_with_private};
 use crate::support::world::World;
-use publication_protocol::identity::RowExpectation;
 use publication_protocol::receipt::{self, Document, Scene};
 use publication_protocol::record::{Record, Slot};
+use publication_protocol::types::identity::RowExpectation;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
@@ -149,7 +149,7 @@ fn receipts() -> Vec<Document> {
     swap_with_private(&partial, 1);
     let slot = applied(decide(&partial, publication_protocol::verdict::Decision::Committed));
     let of = |slot: &Slot| receipt::of(Scene::of_slot(slot, "p/c".into(), "0", 1), None);
-    let mut folded: Record = record_in(publication_protocol::phase::Phase::Completed, 2);
+    let mut folded: Record = record_in(publication_protocol::types::phase::Phase::Completed, 2);
     folded.payload.dispatches[1].receipt.as_mut().unwrap().fold();
     folded.payload.rows = RowExpectation::Between { min: 1, max: None };
     let folded = Slot { record: folded, version: 5 };

@@ -3,8 +3,8 @@
 
 use crate::receipts::contents::{completed, partial, receipt_of};
 use crate::support::build::{TARGET, server};
-use publication_protocol::phase::Phase::{self, Completed, Dispatching, Prepared, Released};
 use publication_protocol::receipt::{Document, Flaw, Look, verify};
+use publication_protocol::types::phase::Phase::{self, Completed, Dispatching, Prepared, Released};
 use serde_json::{Value, json};
 
 type Tamper = fn(&mut Value);

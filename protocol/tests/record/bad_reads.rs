@@ -8,15 +8,16 @@ use crate::support::build::{
 use crate::support::run::{one, until_quiet};
 use crate::support::stepper::Stepper;
 use crate::support::world::{Fault, World};
-use publication_protocol::classify::Classification;
-use publication_protocol::code::ErrorCode;
+use publication_protocol::authority::read::AuthorityRead;
+use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::{Call, End, Input, Report, Requeue};
-use publication_protocol::identity::RootId;
-use publication_protocol::intent::Intent;
-use publication_protocol::limits::{STALE_READ_MS_MAX, UNOBSERVED_GRACE_MS};
-use publication_protocol::phase::Phase;
-use publication_protocol::ports::{AuthorityRead, ReadFailure};
+use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::record::{Ending, Recent, VersionedRow};
+use publication_protocol::strategy::exchange::classify::Classification;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::identity::RootId;
+use publication_protocol::types::limits::{STALE_READ_MS_MAX, UNOBSERVED_GRACE_MS};
+use publication_protocol::types::phase::Phase;
 
 // proves: C-9
 #[test]

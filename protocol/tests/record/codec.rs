@@ -1,14 +1,14 @@
 //! C-9: the record's codec: strict, bounded, versioned.
 
 use crate::support::build::{CANDIDATE, account, dispatched, in_format, prepared, record_in};
-use publication_protocol::canonical::Digest;
-use publication_protocol::identity::Action;
-use publication_protocol::limits::{
+use publication_protocol::observation::queue::Receipt;
+use publication_protocol::record::{RawRow, Recent, Record, RecordError};
+use publication_protocol::types::canonical::Digest;
+use publication_protocol::types::identity::Action;
+use publication_protocol::types::limits::{
     CLEANUP_EPOCHS_MAX, FENCED_NAMES_MAX, RECENT_OPERATIONS_MAX, RECORD_BYTES_MAX, RECORD_V2_BYTES_MAX,
 };
-use publication_protocol::phase::Phase;
-use publication_protocol::queue::Receipt;
-use publication_protocol::record::{RawRow, Recent, Record, RecordError};
+use publication_protocol::types::phase::Phase;
 
 // proves: C-9
 #[test]
@@ -187,8 +187,8 @@ fn the_worst_case_of_64_members_fits_and_bounds_a_full_record() {
 // proves: C-9
 #[test]
 fn what_could_outgrow_the_limit_is_refused_at_admission() {
-    use publication_protocol::code::ErrorCode;
     use publication_protocol::driver::Memory;
+    use publication_protocol::types::code::ErrorCode;
     for (format, repeats) in [(1, 10), (2, 120)] {
         let world = crate::support::world::World::new(64, true);
         world.lock().host_prefix = "a-very-long-host-name.".repeat(repeats);

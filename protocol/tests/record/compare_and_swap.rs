@@ -6,14 +6,14 @@ use crate::support::stepper::Stepper;
 use crate::support::world::World;
 use futures::executor::block_on;
 use publication_protocol::authority::{DispatchPermit, Mutation, MutationAnswer, MutationOutcome, Now};
-use publication_protocol::classify::Classification;
-use publication_protocol::code::ErrorCode;
+use publication_protocol::driver::intent::Intent;
+use publication_protocol::driver::ports::{ControlTable, SendOutcome};
 use publication_protocol::driver::{Call, End, Input, Memory, Report, Requeue};
-use publication_protocol::identity::{Action, ServerUuid};
-use publication_protocol::intent::Intent;
-use publication_protocol::ports::{ControlTable, SendOutcome};
 use publication_protocol::record::VersionedRow;
-use publication_protocol::sqltext::{Ddl, Statement, TableName};
+use publication_protocol::sql::parse::{Ddl, Statement, TableName};
+use publication_protocol::strategy::exchange::classify::Classification;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::identity::{Action, ServerUuid};
 
 fn acknowledged() -> Input {
     answered(MutationOutcome::Acknowledged, 1)
@@ -334,7 +334,7 @@ fn every_member_must_read_the_judged_record_right_before_the_cas() {
 #[test]
 fn an_observation_is_discarded_when_the_record_moved_under_it() {
     use crate::support::build::record_in;
-    use publication_protocol::phase::Phase;
+    use publication_protocol::types::phase::Phase;
     let world = World::new(2, true);
     let dispatching = record_in(Phase::Dispatching, 2);
     world.lock().slot.push(VersionedRow { row: dispatching.encode(), version: 0 });

@@ -3,15 +3,15 @@
 use crate::support::build::{self, binding_in_format, in_format, intent, inventory, record_in};
 use crate::support::run::{one, until_quiet};
 use crate::support::world::{Execution, World};
-use publication_protocol::canonical::Digest;
-use publication_protocol::code::ErrorCode;
+use publication_protocol::authority::control_table::FacadeBinding;
 use publication_protocol::driver::{End, Memory};
-use publication_protocol::evidence;
-use publication_protocol::facade::FacadeBinding;
-use publication_protocol::limits::{RECORD_BYTES_MAX, RECORD_V2_BYTES_MAX};
-use publication_protocol::phase::Phase;
-use publication_protocol::receipt::account;
+use publication_protocol::record::account::account;
 use publication_protocol::record::{Payload, RawRow, Record, RecordError, Slot, VersionedRow};
+use publication_protocol::types::canonical::Digest;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::limits::{RECORD_BYTES_MAX, RECORD_V2_BYTES_MAX};
+use publication_protocol::types::phase::Phase;
+use publication_protocol::verdict::evidence;
 use serde_json::{Value, json};
 
 fn with_payload(row: RawRow, payload: String) -> RawRow {
@@ -113,7 +113,7 @@ fn an_extension_is_read_back_only_by_a_reader_that_keeps_it() {
     let mut row = record.encode();
     row.payload = row.payload.replace(r#""desired":[1,1]"#, r#""desired":[1,0]"#);
     row.payload_sha256 =
-        publication_protocol::canonical::Digest::of_bytes(row.payload.as_bytes()).to_string();
+        publication_protocol::types::canonical::Digest::of_bytes(row.payload.as_bytes()).to_string();
     let extension = Record::decode_extended(&row).expect("a record").1;
     let desired: Vec<_> = extension.by_member.iter().map(|tables| tables.desired.clone()).collect();
     assert_eq!(desired, [build::generation(build::NEW), build::generation(build::OLD)]);

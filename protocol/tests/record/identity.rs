@@ -2,16 +2,16 @@
 #![allow(clippy::panic)]
 
 use crate::support::build::{inventory, names, random, server};
-use publication_protocol::canonical::Digest;
-use publication_protocol::generation::{
+use publication_protocol::observation::generation::{
     EngineFull, NotAGeneration, Replication, TableFact, TableRow, table_fact,
 };
-use publication_protocol::identity::{
+use publication_protocol::observation::inventory::Inventory;
+use publication_protocol::types::canonical::Digest;
+use publication_protocol::types::identity::{
     Action, CorrelationToken, FenceToken, Invocation, NameError, Names, RootId, RowExpectation, TableUuid,
     operation_id, plan_digest, target_key,
 };
-use publication_protocol::inventory::Inventory;
-use publication_protocol::limits::TOKEN_BYTES_MAX;
+use publication_protocol::types::limits::TOKEN_BYTES_MAX;
 use std::collections::BTreeSet;
 
 // proves: A-1

@@ -5,13 +5,13 @@ use crate::support::build::{CANDIDATE, NEW, TARGET, account, intent, intent_of, 
 use crate::support::run::{one, until_quiet};
 use crate::support::stepper::Stepper;
 use crate::support::world::World;
-use publication_protocol::code::ErrorCode;
+use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::{End, Memory, Report};
-use publication_protocol::finding::Finding;
-use publication_protocol::intent::Intent;
-use publication_protocol::limits::RECENT_OPERATIONS_MAX;
-use publication_protocol::phase::Phase;
 use publication_protocol::record::{Ending, Fence, Recent, Record, VersionedRow};
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::limits::RECENT_OPERATIONS_MAX;
+use publication_protocol::types::phase::Phase;
 
 /// A world whose slot holds this record.
 pub fn holding(record: &Record) -> World {
@@ -59,7 +59,8 @@ fn a_final_slot_is_taken_under_a_fresh_candidate_name_and_its_history_is_inherit
         // An epoch without an account leaves a fence.
         old.payload.dispatches[0].receipt = None;
         let world = holding(&old);
-        let fresh = publication_protocol::identity::Names::new("c", "db", TARGET, "t__pub_2").expect("names");
+        let fresh =
+            publication_protocol::types::identity::Names::new("c", "db", TARGET, "t__pub_2").expect("names");
         for member in &mut world.lock().members {
             member.tables.remove(CANDIDATE);
             member.tables.insert("t__pub_2".into(), NEW);

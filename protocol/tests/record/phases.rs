@@ -1,8 +1,8 @@
 //! H-1: the whole matrix, from x to x actor, against an explicit list.
 
-use publication_protocol::phase::{Actor, Edge, Phase, edge};
+use publication_protocol::types::phase::{Actor, Edge, Phase, edge};
 
-use publication_protocol::phase::Phase::{
+use publication_protocol::types::phase::Phase::{
     Abandoned, Committed, Completed, Dispatching, DropDispatching, DropPending, InProgress, Prepared,
     Released, RetireDispatching, RetirePending,
 };

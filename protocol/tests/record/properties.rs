@@ -2,15 +2,15 @@
 
 use crate::support::build::{RETIRED, entry_name, fact, inventory, queue_row, record_in, render};
 use proptest::prelude::*;
-use publication_protocol::classify::{Classification, QueueSummary, classify};
-use publication_protocol::identity::Names;
-use publication_protocol::phase::Phase;
-use publication_protocol::queue::{ExceptionText, QueueRow, QueueView, Sought, view};
+use publication_protocol::observation::queue::{ExceptionText, QueueRow, QueueView, Sought, view};
 use publication_protocol::record::{RawRow, Record};
-use publication_protocol::replica::{MemberState, member_state};
-use publication_protocol::sqltext::{
+use publication_protocol::sql::parse::{
     Ddl, Statement, TableName, Token, fingerprint, parse_statement, table_elements, tokenize,
 };
+use publication_protocol::strategy::exchange::classify::{Classification, QueueSummary, classify};
+use publication_protocol::strategy::exchange::replica::{MemberState, member_state};
+use publication_protocol::types::identity::Names;
+use publication_protocol::types::phase::Phase;
 use std::collections::BTreeMap;
 
 fn name() -> impl Strategy<Value = String> {
@@ -97,7 +97,7 @@ fn state() -> impl Strategy<Value = MemberState> {
         let record = record_in(Phase::RetirePending, 2);
         let names = ["t".to_owned(), record.payload.names.candidate.clone(), RETIRED.to_owned()];
         let facts = [target, candidate, retired].map(|n| match n {
-            0 => publication_protocol::generation::TableFact::Absent,
+            0 => publication_protocol::observation::generation::TableFact::Absent,
             n => fact(n, 1),
         });
         let tables: BTreeMap<_, _> =
@@ -181,7 +181,7 @@ proptest! {
         let payload: String = row.payload.chars().take(cut.min(row.payload.len() - 1)).collect();
         let truncated = RawRow { payload, ..row.clone() };
         prop_assert!(Record::decode(&truncated).is_err(), "truncated");
-        let sha = publication_protocol::canonical::Digest::of_bytes(junk.as_bytes()).to_string();
+        let sha = publication_protocol::types::canonical::Digest::of_bytes(junk.as_bytes()).to_string();
         let replaced = RawRow { payload: junk, payload_sha256: sha, ..row };
         prop_assert!(Record::decode(&replaced).is_err(), "junk");
     }

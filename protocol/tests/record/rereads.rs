@@ -7,16 +7,19 @@ use crate::support::run::one;
 use crate::support::stepper::Stepper;
 use crate::support::world::{Execution, World};
 use futures::executor::block_on;
-use publication_protocol::adjudicate::{ClusterName, Outcome, Ports, look_at_cluster, pass_over_cluster};
+use publication_protocol::authority::control_table::FacadeBinding;
+use publication_protocol::authority::read::AuthorityRead;
 use publication_protocol::authority::{Mutation, MutationAnswer};
-use publication_protocol::code::ErrorCode;
+use publication_protocol::driver::intent::Intent;
+use publication_protocol::driver::ports::ControlTable;
+use publication_protocol::driver::verdict::{
+    ClusterName, Outcome, Ports, look_at_cluster, pass_over_cluster,
+};
 use publication_protocol::driver::{Call, End, Input, Memory, Requeue};
-use publication_protocol::facade::FacadeBinding;
-use publication_protocol::identity::ServerUuid;
-use publication_protocol::intent::Intent;
-use publication_protocol::phase::Phase;
-use publication_protocol::ports::{AuthorityRead, ControlTable};
 use publication_protocol::record::{Record, VersionedRow};
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::identity::ServerUuid;
+use publication_protocol::types::phase::Phase;
 
 // proves: C-10, F-2
 #[test]
@@ -67,7 +70,7 @@ fn the_queue_is_asked_for_what_is_open_and_only_while_it_matters() {
     let send = stepper.until(Input::Begin, |call| matches!(call, Call::Send(..)));
     // Without an answer, the record is read again first.
     drop(stepper.perform(send));
-    let sent = Input::Sent(publication_protocol::ports::SendOutcome::Unknown);
+    let sent = Input::Sent(publication_protocol::driver::ports::SendOutcome::Unknown);
     let completed = Record { phase: Phase::Completed, ..record_in(Phase::DropPending, 2) };
     world.lock().slot.push(VersionedRow { row: completed.encode(), version: 9 });
     let call = stepper.until(sent, is_read);

@@ -10,13 +10,13 @@ use crate::support::verdicts::{
 };
 use crate::support::world::{MemberSim, World};
 use futures::executor::block_on;
-use publication_protocol::adjudicate::Outcome;
+use publication_protocol::driver::intent::Intent;
+use publication_protocol::driver::verdict::Outcome;
 use publication_protocol::driver::{End, Memory, Requeue};
-use publication_protocol::identity::Names;
-use publication_protocol::intent::Intent;
-use publication_protocol::limits::{Deadlines, VERDICTS_MAX};
-use publication_protocol::phase::Phase;
 use publication_protocol::record::{Record, RecordError, VersionedRow};
+use publication_protocol::types::identity::Names;
+use publication_protocol::types::limits::{Deadlines, VERDICTS_MAX};
+use publication_protocol::types::phase::Phase;
 use publication_protocol::verdict::{Decision, Verdict};
 
 const LOWERED: Deadlines = Deadlines { statement_timeout_ms: 1_000 };
@@ -200,7 +200,7 @@ fn a_released_operation_that_begins_anew_does_not_forget_what_released_it() {
 #[test]
 fn rebound_and_rebaselined_are_remembered_as_well() {
     let world = World::new(2, true);
-    let row = publication_protocol::facade::FacadeBinding::of(&inventory(2)).encode();
+    let row = publication_protocol::authority::control_table::FacadeBinding::of(&inventory(2)).encode();
     world.lock().binding = vec![VersionedRow { row, version: 0 }];
     publishes(&world, &intent());
     let reprinted = NEW + REPRINTED;

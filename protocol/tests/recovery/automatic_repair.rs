@@ -7,13 +7,14 @@ use crate::support::shards::{TWO_BY_TWO, sharded_world};
 use crate::support::verdicts::{arrives_late, until_send};
 use crate::support::world::{Execution, World};
 use publication_protocol::admission::checks::{Check, Test};
-use publication_protocol::authority::local::Local;
-use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::{Conclusion, End, Requeue};
-use publication_protocol::phase::Phase;
 use publication_protocol::receipt::{ExtendedDocument, verify_extended};
-use publication_protocol::record::{Extension, Record, RecordError, Retention};
-use publication_protocol::repair::{Direction, Orderer, RepairAction};
+use publication_protocol::record::{
+    Direction, Extension, Orderer, Record, RecordError, RepairAction, Retention,
+};
+use publication_protocol::sql::local::Local;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::phase::Phase;
 
 const GOAL_MS: u64 = 30_000;
 
@@ -315,7 +316,7 @@ fn the_operator_clears_a_fence_when_a_verdict_could() {
 
 type Tamper = fn(&mut Extension);
 
-fn repair(extension: &mut Extension) -> &mut publication_protocol::repair::Repair {
+fn repair(extension: &mut Extension) -> &mut publication_protocol::record::Repair {
     extension.repair.as_mut().unwrap()
 }
 

@@ -4,12 +4,12 @@
 use crate::support::build::{self, ALIEN, CANDIDATE, NEW, OLD, TARGET, intent_in, names};
 use crate::support::repair::Repairer;
 use crate::support::world::World;
-use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::{End, Requeue};
-use publication_protocol::identity::RowExpectation;
-use publication_protocol::limits::SET_STANDSTILL_MS;
-use publication_protocol::phase::Phase;
 use publication_protocol::record::VersionedRow;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::identity::RowExpectation;
+use publication_protocol::types::limits::SET_STANDSTILL_MS;
+use publication_protocol::types::phase::Phase;
 
 /// An object without a status, and its operator.
 fn object(world: &World, kube: &str, invocation: Option<&str>, automatic: bool) -> Repairer {
@@ -108,7 +108,7 @@ fn only_the_same_invocation_is_told_that_it_has_been_published() {
         }
         let mut other_rows = object(&world, "kube-1", first, false);
         other_rows.intent.plan =
-            publication_protocol::identity::plan_digest(CANDIDATE, RowExpectation::Exact(11));
+            publication_protocol::types::identity::plan_digest(CANDIDATE, RowExpectation::Exact(11));
         let mut other_namespace = object(&world, "kube-1", first, false);
         other_namespace.intent.owner.namespace = "other".into();
         let others = [None, Some("next")].map(|invocation| object(&world, "kube-1", invocation, false));

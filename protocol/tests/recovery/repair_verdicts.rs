@@ -7,13 +7,15 @@ use crate::support::shards::{TWO_BY_TWO, sharded_world};
 use crate::support::verdicts::{arrives_late, make_private, slot_name, until_send};
 use crate::support::world::{Execution, World};
 use futures::executor::block_on;
-use publication_protocol::adjudicate::{Outcome, Waits, pass_after};
-use publication_protocol::authority::local::Local;
-use publication_protocol::code::ErrorCode;
+use publication_protocol::driver::repair::differences;
+use publication_protocol::driver::verdict::{Outcome, Waits, pass_after};
 use publication_protocol::driver::{End, Memory};
-use publication_protocol::identity::{Action, Names};
-use publication_protocol::phase::Phase;
-use publication_protocol::repair::{Direction, differences, plan};
+use publication_protocol::record::Direction;
+use publication_protocol::sql::local::Local;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::identity::{Action, Names};
+use publication_protocol::types::phase::Phase;
+use publication_protocol::verdict::repair::plan;
 use publication_protocol::verdict::{Decision, Verdict};
 
 fn refusal(outcome: Outcome) -> String {

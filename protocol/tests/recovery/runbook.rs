@@ -10,14 +10,14 @@ use crate::support::verdicts::{
 };
 use crate::support::world::{Execution, Fault, World};
 use publication_protocol::authority::{MutationAnswer, MutationOutcome};
-use publication_protocol::canonical::Digest;
-use publication_protocol::classify::Classification;
-use publication_protocol::code::ErrorCode;
+use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::{Call, End, Input, Memory, Report};
-use publication_protocol::identity::{Names, RowExpectation};
-use publication_protocol::intent::Intent;
-use publication_protocol::phase::Phase;
 use publication_protocol::record::Record;
+use publication_protocol::strategy::exchange::classify::Classification;
+use publication_protocol::types::canonical::Digest;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::identity::{Names, RowExpectation};
+use publication_protocol::types::phase::Phase;
 use publication_protocol::verdict::Decision;
 
 /// Passes over virtual time, until the operation has ended or stalls.

@@ -3,16 +3,16 @@
 #![allow(clippy::unwrap_used, clippy::panic)] // the helpers are part of the tests
 
 use crate::support::build;
-use publication_protocol::database::{
+use publication_protocol::observation::backlog::EntryState;
+use publication_protocol::observation::database::{
     DatabaseAnswer, DatabaseAsk, DatabaseLog, DatabaseReplica, DatabaseRow, LocalDatabase, LogEntries,
     LogEntry, NOT_COMMITTED,
 };
-use publication_protocol::finding::Severity;
-use publication_protocol::phase::Phase;
-use publication_protocol::ports::ReadFailure;
-use publication_protocol::preflight::EntryState;
-use publication_protocol::queue::{HostResult, QueueDoubt, QueueView};
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::queue::{HostResult, QueueDoubt, QueueView};
 use publication_protocol::record::Record;
+use publication_protocol::types::finding::Severity;
+use publication_protocol::types::phase::Phase;
 
 pub const PATH: &str = "/databases/db";
 pub const COMMITTED: &[&str] = &["active", "committed", "finished", "synced"];

@@ -8,19 +8,21 @@ use crate::support::ports::Worker;
 use crate::support::verdicts::slot_name;
 use crate::support::world::{Execution, World};
 use futures::executor::block_on;
-use publication_protocol::adjudicate;
+use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::authority::DispatchPermit;
-use publication_protocol::classify::Classification;
-use publication_protocol::database::{DatabaseAnswer, DatabaseAsk, LogEntries};
-use publication_protocol::driver::{End, Memory, Report};
-use publication_protocol::identity::CorrelationToken;
-use publication_protocol::phase::Phase;
-use publication_protocol::ports::{Catalog, Ddl, MembersAnswer, MembersAsk, Order, ReadFailure, SendOutcome};
-use publication_protocol::preflight::{Backlog, PreflightAnswer, PreflightAsk};
-use publication_protocol::publisher::{Ports, pass};
-use publication_protocol::queue::QueueRow;
+use publication_protocol::driver::ports::{Catalog, Ddl, Order, SendOutcome};
+use publication_protocol::driver::publisher::{Ports, pass};
+use publication_protocol::driver::{End, Memory, Report, verdict};
+use publication_protocol::observation::backlog::Backlog;
+use publication_protocol::observation::database::{DatabaseAnswer, DatabaseAsk, LogEntries};
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::members::{MembersAnswer, MembersAsk};
+use publication_protocol::observation::queue::QueueRow;
 use publication_protocol::record::Record;
-use publication_protocol::sqltext::Statement;
+use publication_protocol::sql::parse::Statement;
+use publication_protocol::strategy::exchange::classify::Classification;
+use publication_protocol::types::identity::CorrelationToken;
+use publication_protocol::types::phase::Phase;
 
 type Change = fn(&mut DatabaseAnswer);
 
@@ -187,9 +189,8 @@ fn a_verdict_does_not_look_at_a_recovering_replica() {
     let look = |servers: Servers| {
         let w = &servers.worker;
         let ports =
-            adjudicate::Ports { control: w, catalog: &servers, ddl: &servers, processes: w, environment: w };
-        block_on(adjudicate::look_extended(&slot_name(), build::DEADLINES, &mut Memory::default(), &ports))
-            .err()
+            verdict::Ports { control: w, catalog: &servers, ddl: &servers, processes: w, environment: w };
+        block_on(verdict::look_extended(&slot_name(), build::DEADLINES, &mut Memory::default(), &ports)).err()
     };
     assert_eq!(look(Servers::of(&world)), None);
     let finding =

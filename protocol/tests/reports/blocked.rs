@@ -4,10 +4,10 @@
 use crate::support::build::{ALIEN, TARGET, intent};
 use crate::support::run::{one, until_quiet};
 use crate::support::world::{Execution, World};
-use publication_protocol::classify::Classification;
 use publication_protocol::driver::{End, Memory, Report, Requeue};
-use publication_protocol::finding::Finding;
-use publication_protocol::limits::UNOBSERVED_GRACE_MS;
+use publication_protocol::strategy::exchange::classify::Classification;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::limits::UNOBSERVED_GRACE_MS;
 
 fn pass(world: &World, memory: Memory) -> Report {
     one(world, &intent(), memory).expect("no crash")

@@ -4,13 +4,13 @@ use crate::support::build::intent;
 use crate::support::run::Operator;
 use crate::support::world::World;
 use publication_protocol::authority::Now;
-use publication_protocol::code::ErrorCode;
+use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::{Conclusion, End, Held, ObjectState, Report, Requeue, Tracker, WaitedFor};
-use publication_protocol::finding::Finding;
-use publication_protocol::identity::Random;
-use publication_protocol::intent::Intent;
-use publication_protocol::limits::STALLED_REOBSERVE_MS;
-use publication_protocol::rule::Rule;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::identity::Random;
+use publication_protocol::types::limits::STALLED_REOBSERVE_MS;
+use publication_protocol::types::rule::Rule;
 
 const PASSED: &str = "admissionDeadlineSeconds passed before dispatch";
 

@@ -8,14 +8,17 @@ use crate::support::facts::{SECOND, judged, one, says};
 use crate::support::run;
 use crate::support::stepper::Stepper;
 use crate::support::world::World;
-use publication_protocol::adjudicate::decision;
-use publication_protocol::canonical::Digest;
-use publication_protocol::diagnose::{Blocking, Stuck, StuckCause, Waited, diagnose, is_overdue, signs};
+use publication_protocol::admission::preflight::Policy;
+use publication_protocol::authority::read::AuthorityRead;
 use publication_protocol::driver::Memory;
-use publication_protocol::identity::RootId;
-use publication_protocol::limits::STATEMENT_EXPECTED_MS;
-use publication_protocol::ports::AuthorityRead;
-use publication_protocol::preflight::{Backlog, EntryState, Policy};
+use publication_protocol::driver::diagnose::{
+    Blocking, Stuck, StuckCause, Waited, diagnose, is_overdue, signs,
+};
+use publication_protocol::driver::verdict::decision;
+use publication_protocol::observation::backlog::{Backlog, EntryState};
+use publication_protocol::types::canonical::Digest;
+use publication_protocol::types::identity::RootId;
+use publication_protocol::types::limits::STATEMENT_EXPECTED_MS;
 use publication_protocol::verdict::Decision;
 
 // proves: J-1, J-3, J-4

@@ -6,13 +6,15 @@ use crate::support::build::{
 };
 use crate::support::run::{one, until_quiet};
 use crate::support::world::{Execution, Fault, World};
-use publication_protocol::classify::Classification;
-use publication_protocol::code::ErrorCode;
-use publication_protocol::diagnose::{Stuck, StuckCause, diagnose, signs};
+use publication_protocol::authority::read::AuthorityRead;
+use publication_protocol::driver::diagnose::{Stuck, StuckCause, diagnose, signs};
 use publication_protocol::driver::{End, Memory, Report, Requeue};
-use publication_protocol::limits::{MEMBERS_MAX, STATEMENT_EXPECTED_MS};
-use publication_protocol::ports::{AuthorityRead, MembersAnswer, ReadFailure};
-use publication_protocol::preflight::{Backlog, EntryState};
+use publication_protocol::observation::backlog::{Backlog, EntryState};
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::members::MembersAnswer;
+use publication_protocol::strategy::exchange::classify::Classification;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::limits::{MEMBERS_MAX, STATEMENT_EXPECTED_MS};
 use std::collections::BTreeSet;
 
 /// Our entry, in the tests of the judgement alone.
@@ -121,7 +123,7 @@ fn a_host_that_is_not_local_is_named() {
 // proves: K13, B-2, B-5, B-8
 #[test]
 fn a_member_that_is_not_well_is_named_with_what_it_lacks() {
-    let health = |change: fn(&mut publication_protocol::ports::Health)| {
+    let health = |change: fn(&mut publication_protocol::observation::members::Health)| {
         let mut answer = admissible(2);
         change(answer.members[1].health.as_mut().expect("health"));
         with_sign(&answer, &read(2))
@@ -229,7 +231,7 @@ fn stuck_with(members: u32, matter: impl Fn(&World)) -> (World, Report) {
 
 fn named(report: &Report) -> Vec<(u32, &'static str)> {
     let stuck = report.stuck.as_ref().expect("stuck");
-    let cause = |waited: &publication_protocol::diagnose::Waited| {
+    let cause = |waited: &publication_protocol::driver::diagnose::Waited| {
         (waited.member.replica, waited.causes.first().expect("a cause").as_str())
     };
     stuck.members.iter().map(cause).collect()

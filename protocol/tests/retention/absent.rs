@@ -3,11 +3,10 @@
 use super::*;
 use crate::support::repair::Repairer;
 use crate::support::shards::sharded_world;
+use publication_protocol::admission::absence::Excuse;
 use publication_protocol::receipt::ExtendedDocument;
-use publication_protocol::record::Reference;
-use publication_protocol::repair::Direction;
-use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::Excuse;
+use publication_protocol::record::{Direction, Reference};
+use publication_protocol::sql::parse::TableName;
 
 /// The first publication has retained `OLD`, these members are down since, and a rollback is about to begin.
 fn outage(shape: &'static [u32], down: &[usize]) -> (World, Repairer) {

@@ -1,10 +1,11 @@
 //! which candidates are dropped, and a prune against a publication and a rollback at every step of both.
 
 use super::*;
-use publication_protocol::finding::Finding;
-use publication_protocol::preflight::{Definition, MemberFacts};
-use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::{Leftover, Mention, Pruner};
+use publication_protocol::admission::leftover::{Leftover, Mention};
+use publication_protocol::admission::preflight::{Definition, MemberFacts};
+use publication_protocol::driver::prune::Pruner;
+use publication_protocol::sql::parse::TableName;
+use publication_protocol::types::finding::Finding;
 use std::pin::Pin;
 
 const LEFT: &str = "t__pub_left";

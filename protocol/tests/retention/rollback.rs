@@ -88,7 +88,7 @@ fn a_rollback_that_gives_up_moves_its_table_to_a_fresh_name_first() {
 #[test]
 fn a_table_that_a_rollback_left_behind_is_neither_published_nor_lost() {
     let (world, first) = prepared_rollback();
-    let denied = Some(publication_protocol::rule::Rule::Api.blocks(ErrorCode::ReferenceDenied, "x"));
+    let denied = Some(publication_protocol::types::rule::Rule::Api.blocks(ErrorCode::ReferenceDenied, "x"));
     run(&world, &Intent { denied, ..intent(BACK) }, &restoring(first));
     let plain = build::intent_of("plain", intent(BACK).names);
     assert_eq!(code(&run(&world, &plain, &Retention::default())).1, Some(ErrorCode::CandidateNameSpent));
@@ -104,7 +104,7 @@ fn a_table_that_a_rollback_left_behind_is_neither_published_nor_lost() {
 #[test]
 fn a_superseded_rollback_moves_its_table_back_and_fails() {
     let (world, first) = prepared_rollback();
-    let denied = Some(publication_protocol::rule::Rule::Api.blocks(ErrorCode::ReferenceDenied, "x"));
+    let denied = Some(publication_protocol::types::rule::Rule::Api.blocks(ErrorCode::ReferenceDenied, "x"));
     run(&world, &Intent { denied, ..intent(BACK) }, &restoring(first));
     let mut newer = intent("t__pub_3");
     newer.owner.created_ms += 1;

@@ -5,11 +5,11 @@ use super::{COMPLETED, actions};
 use crate::support::ports::Worker;
 use crate::support::world::{Fault, SendError};
 use futures::task::noop_waker;
-use publication_protocol::code::ErrorCode;
+use publication_protocol::authority::refusal::ErrorResponse;
 use publication_protocol::driver::End;
-use publication_protocol::phase::Phase;
 use publication_protocol::receipt::verify_set;
-use publication_protocol::refusal::ErrorResponse;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::phase::Phase;
 use std::task::{Context, Poll};
 
 const RELEASED: [Option<Phase>; 3] = [Some(Phase::Released); 3];

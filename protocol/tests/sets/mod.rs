@@ -9,12 +9,12 @@ mod repairs;
 use crate::support::world::{Execution, World};
 use bed::{NEW, OLD, Set, TARGETS, by_key, live, phases, put, record, world};
 use publication_protocol::admission::checks::{ApprovalNeed, Check, Measured, Test};
-use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::End;
-use publication_protocol::phase::Phase;
 use publication_protocol::receipt::{ExtendedDocument, SetReceipt, verify_set};
 use publication_protocol::record::{Approval, Retention, SetEnding};
-use publication_protocol::sqltext::TableName;
+use publication_protocol::sql::parse::TableName;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::phase::Phase;
 
 const COMPLETED: [Option<Phase>; 3] = [Some(Phase::Completed); 3];
 

@@ -8,12 +8,12 @@ use crate::support::build::{DEADLINES, intent_in};
 use crate::support::ports::Worker;
 use crate::support::world::{Fault, World};
 use futures::task::noop_waker;
-use publication_protocol::adjudicate::{Outcome, Ports, look_extended, pass};
-use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::drift::Published;
+use publication_protocol::driver::verdict::{Outcome, Ports, look_extended, pass};
 use publication_protocol::driver::{End, Memory};
-use publication_protocol::limits::SET_STANDSTILL_MS;
-use publication_protocol::phase::Phase;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::limits::SET_STANDSTILL_MS;
+use publication_protocol::types::phase::Phase;
 use publication_protocol::verdict::{Decision, Verdict};
 use std::task::{Context, Poll};
 

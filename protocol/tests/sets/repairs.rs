@@ -7,11 +7,12 @@ use super::{COMPLETED, actions};
 use crate::support::build::DEADLINES;
 use crate::support::ports::Worker;
 use crate::support::world::{Fault, World};
-use publication_protocol::adjudicate::{Outcome, Ports, look_extended, pass_repair};
+use publication_protocol::driver::verdict::{Outcome, Ports, look_extended, pass_repair};
 use publication_protocol::driver::{End, Memory};
-use publication_protocol::phase::Phase;
 use publication_protocol::receipt::verify_set;
-use publication_protocol::repair::{Direction, Orderer, RepairVerdict, plan};
+use publication_protocol::record::{Direction, Orderer};
+use publication_protocol::types::phase::Phase;
+use publication_protocol::verdict::repair::{RepairVerdict, plan};
 
 fn revert(world: &World, target: &str) -> Outcome {
     revert_by("v", world, target)

@@ -4,14 +4,14 @@
 use crate::support::build::{CANDIDATE, TARGET, healthy, names};
 use crate::support::facts::{one, says, unobstructed};
 use crate::support::shards::{TWO_BY_TWO, alter, sharded, spread_facts};
+use publication_protocol::admission::preflight::{Accepted, PreflightAnswer, Subject};
 use publication_protocol::admission::{Admitted, Terms, admit_with, inventory};
-use publication_protocol::canonical::Digest;
-use publication_protocol::code::ErrorCode;
-use publication_protocol::finding::{Finding, Severity};
-use publication_protocol::generation::{GenerationIdentity, TableFact, TableRow, identify};
-use publication_protocol::identity::RowExpectation;
-use publication_protocol::ports::MembersAnswer;
-use publication_protocol::preflight::{Accepted, PreflightAnswer, Subject};
+use publication_protocol::observation::generation::{GenerationIdentity, TableFact, TableRow, identify};
+use publication_protocol::observation::members::MembersAnswer;
+use publication_protocol::types::canonical::Digest;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::{Finding, Severity};
+use publication_protocol::types::identity::RowExpectation;
 
 const TEN: RowExpectation = RowExpectation::Exact(10);
 const SOME: RowExpectation = RowExpectation::Between { min: 1, max: None };

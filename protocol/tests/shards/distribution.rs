@@ -9,15 +9,17 @@ use publication_protocol::admission::Terms;
 use publication_protocol::admission::distribution::{
     Distribution, Layout, LayoutAnswer, LayoutAsk, Scan, ScanAnswer, Scanned, ask,
 };
-use publication_protocol::code::ErrorCode;
+use publication_protocol::admission::preflight::{Definition, DependentKind, PreflightAnswer, PreflightAsk};
+use publication_protocol::driver::intent::Intent;
+use publication_protocol::driver::ports::Catalog;
+use publication_protocol::driver::publisher::{Ports, Request, reconcile};
 use publication_protocol::driver::{End, ObjectState, Report, Tracker};
-use publication_protocol::finding::{Finding, Severity};
-use publication_protocol::intent::Intent;
-use publication_protocol::inventory::Inventory;
-use publication_protocol::phase::Phase;
-use publication_protocol::ports::{Catalog, MembersAnswer, MembersAsk, ReadFailure, Silence};
-use publication_protocol::preflight::{Definition, DependentKind, PreflightAnswer, PreflightAsk};
-use publication_protocol::publisher::{Ports, Request, reconcile};
+use publication_protocol::observation::failure::{ReadFailure, Silence};
+use publication_protocol::observation::inventory::Inventory;
+use publication_protocol::observation::members::{MembersAnswer, MembersAsk};
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::{Finding, Severity};
+use publication_protocol::types::phase::Phase;
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 
 fn terms() -> Terms {

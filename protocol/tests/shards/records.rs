@@ -8,20 +8,20 @@ use crate::support::shards::{TWO_BY_TWO, alter, sharded, sharded_world};
 use crate::support::verdicts::{make_private, served, slot_name, swap_with_private};
 use crate::support::world::{Fault, World};
 use futures::executor::block_on;
-use publication_protocol::adjudicate::{Outcome, Ports, look_extended};
+use publication_protocol::admission::revalidation::{Revalidation, revalidate_with};
 use publication_protocol::admission::{Terms, inventory};
-use publication_protocol::canonical::Digest;
-use publication_protocol::classify::Classification;
+use publication_protocol::driver::verdict::{Outcome, Ports, look_extended};
 use publication_protocol::driver::{End, Memory};
-use publication_protocol::finding::Finding;
-use publication_protocol::generation::GenerationIdentity;
-use publication_protocol::ports::MembersAnswer;
+use publication_protocol::observation::generation::GenerationIdentity;
+use publication_protocol::observation::members::MembersAnswer;
 use publication_protocol::receipt::{
     Document, ExtendedDocument, Scene, compare_extended, of_extended, verify_extended,
 };
 use publication_protocol::record::{Extension, Record};
-use publication_protocol::replica::{MemberState, observe_extended};
-use publication_protocol::revalidation::{Revalidation, revalidate_with};
+use publication_protocol::strategy::exchange::classify::Classification;
+use publication_protocol::strategy::exchange::replica::{MemberState, observe_extended};
+use publication_protocol::types::canonical::Digest;
+use publication_protocol::types::finding::Finding;
 use publication_protocol::verdict::{Afresh, Decision, Verdict, judge_extended};
 
 fn see(world: &World) -> (Afresh, Extension) {
@@ -119,7 +119,8 @@ fn tables_that_differ_are_not_written_in_the_old_format() {
 #[test]
 fn the_last_check_looks_at_every_member() {
     let (mut record, extension) = Record::decode_extended(&partial().lock().slot[0].row).unwrap();
-    record.payload.rows = publication_protocol::identity::RowExpectation::Between { min: 1, max: None };
+    record.payload.rows =
+        publication_protocol::types::identity::RowExpectation::Between { min: 1, max: None };
     let changed = |change: &dyn Fn(&mut MembersAnswer)| {
         let mut answer = sharded(TWO_BY_TWO);
         change(&mut answer);

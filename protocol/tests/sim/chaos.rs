@@ -8,11 +8,11 @@ use crate::sim::status::Status;
 use crate::support::build::{intent_of, root};
 use crate::support::run::Receipts;
 use crate::support::world::Late;
-use publication_protocol::identity::{Names, target_key};
-use publication_protocol::intent::Intent;
-use publication_protocol::limits::Deadlines;
-use publication_protocol::phase::Phase;
-use publication_protocol::sqltext::Ddl;
+use publication_protocol::driver::intent::Intent;
+use publication_protocol::sql::parse::Ddl;
+use publication_protocol::types::identity::{Names, target_key};
+use publication_protocol::types::limits::Deadlines;
+use publication_protocol::types::phase::Phase;
 use rand::Rng;
 
 /// Short, so that waits cost few passes: the visibility wait is 46 s.

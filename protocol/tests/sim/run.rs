@@ -5,7 +5,7 @@ use crate::sim::judge::{Ghost, Judge};
 use crate::sim::mix::{Mix, chance};
 use crate::sim::people::Person;
 use crate::support::world::{Execution, World};
-use publication_protocol::sqltext::Ddl;
+use publication_protocol::sql::parse::Ddl;
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use std::collections::BTreeMap;

@@ -2,8 +2,8 @@
 
 use crate::sim::hands::{Hand, Stage};
 use crate::sim::run::Simulation;
-use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::End;
+use publication_protocol::types::code::ErrorCode;
 
 const REST_MS_MAX: u64 = 2 * 3_600_000;
 const REST_STEPS_MAX: u32 = 60_000;

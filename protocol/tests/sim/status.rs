@@ -1,11 +1,11 @@
 //! An object's status as the driver's conclusions depend on it, and the judgement of those conclusions (C-14).
 
 use crate::sim::run::Simulation;
-use publication_protocol::code::ErrorCode;
+use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::{Conclusion, End, ObjectState};
-use publication_protocol::identity::RootId;
-use publication_protocol::intent::Intent;
-use publication_protocol::phase::Phase;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::identity::RootId;
+use publication_protocol::types::phase::Phase;
 
 /// What an object's status says beside its witness, which the world keeps.
 #[derive(Default)]

@@ -1,21 +1,21 @@
 //! Builders: small numbers stand for servers and generations.
 
 use publication_protocol::authority::Now;
-use publication_protocol::canonical::{Canonical, Digest};
-use publication_protocol::facade::FacadeBinding;
-use publication_protocol::generation::{GenerationIdentity, TableFact};
-use publication_protocol::identity::{
+use publication_protocol::authority::control_table::FacadeBinding;
+use publication_protocol::driver::intent::Intent;
+use publication_protocol::observation::generation::{GenerationIdentity, TableFact};
+use publication_protocol::observation::inventory::{ClusterRow, Inventory, Member};
+use publication_protocol::observation::members::{Health, MemberAnswer, MembersAnswer};
+use publication_protocol::observation::queue::{Binding, ExceptionText, QueueRow, Receipt};
+use publication_protocol::record::{Dispatch, Owner, Payload, Record, SCHEMA_VERSION};
+use publication_protocol::sql::parse::{Ddl, Statement, TableName};
+use publication_protocol::types::canonical::{Canonical, Digest};
+use publication_protocol::types::identity::{
     Action, CorrelationToken, FenceToken, Invocation, Names, Random, RootId, RowExpectation, ServerUuid,
     TableUuid, operation_id, plan_digest,
 };
-use publication_protocol::intent::Intent;
-use publication_protocol::inventory::{ClusterRow, Inventory, Member};
-use publication_protocol::limits::Deadlines;
-use publication_protocol::phase::Phase;
-use publication_protocol::ports::{Health, MemberAnswer, MembersAnswer};
-use publication_protocol::queue::{Binding, ExceptionText, QueueRow, Receipt};
-use publication_protocol::record::{Dispatch, Owner, Payload, Record, SCHEMA_VERSION};
-use publication_protocol::sqltext::{Ddl, Statement, TableName};
+use publication_protocol::types::limits::Deadlines;
+use publication_protocol::types::phase::Phase;
 use std::collections::BTreeMap;
 
 /// The predecessor.
@@ -115,7 +115,7 @@ pub fn intent_of(uid: &str, names: Names) -> Intent {
         plan,
         owner: Owner { uid: uid.into(), ..owner() },
         declared_internal_replication: false,
-        accepted: publication_protocol::preflight::Accepted::default(),
+        accepted: publication_protocol::admission::preflight::Accepted::default(),
         deadlines: DEADLINES,
         deleted: false,
         deadline_passed: false,

@@ -3,18 +3,19 @@
 use super::build::{self, CANDIDATE, TARGET};
 use super::ports::Worker;
 use super::world::World;
-use publication_protocol::activity::ActivityAnswer;
 use publication_protocol::admission::Terms;
+use publication_protocol::admission::activity::ActivityAnswer;
 use publication_protocol::admission::checks::{
     Audit, CheckTerms, Column, ContentAnswer, ContentAsk, Measured, MemberContent, TableContent,
 };
-use publication_protocol::canonical::Digest;
+use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
+use publication_protocol::driver::intent::Intent;
+use publication_protocol::driver::ports::Catalog;
+use publication_protocol::driver::publisher::{Ports, Request, reconcile};
 use publication_protocol::driver::{Conclusion, ObjectState, Tracker};
-use publication_protocol::intent::Intent;
-use publication_protocol::ports::{Catalog, MembersAnswer, MembersAsk};
-use publication_protocol::preflight::{PreflightAnswer, PreflightAsk};
-use publication_protocol::publisher::{Ports, Request, reconcile};
+use publication_protocol::observation::members::{MembersAnswer, MembersAsk};
 use publication_protocol::record::Approval;
+use publication_protocol::types::canonical::Digest;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard};
 

@@ -2,10 +2,10 @@
 
 use super::build::{self, NEW, OLD, TARGET};
 use super::world::Inner;
-use publication_protocol::preflight::{Backlog, EntryState};
-use publication_protocol::queue::{ExceptionText, QueueRow};
+use publication_protocol::observation::backlog::{Backlog, EntryState};
+use publication_protocol::observation::queue::{ExceptionText, QueueRow};
 use publication_protocol::record::Record;
-use publication_protocol::sqltext::{Ddl, Statement};
+use publication_protocol::sql::parse::{Ddl, Statement};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// When an entry is executed.

@@ -1,15 +1,15 @@
 //! Preflight facts of members with nothing in the way.
 
 use super::build::{CANDIDATE, OLD, TARGET, admissible, generation, names, server};
-use publication_protocol::admission::{Bound, admit};
-use publication_protocol::finding::Finding;
-use publication_protocol::generation::TableFact;
-use publication_protocol::identity::RowExpectation;
-use publication_protocol::preflight::{
+use publication_protocol::admission::preflight::{
     Accepted, DependentKind, Grant, Limits, MemberFacts, PreflightAnswer, PreflightAsk, ReplicaSet, TableUse,
     judge,
 };
-use publication_protocol::sqltext::TableName;
+use publication_protocol::admission::{Bound, admit};
+use publication_protocol::observation::generation::TableFact;
+use publication_protocol::sql::parse::TableName;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::identity::RowExpectation;
 
 pub fn table(database: &str, table: &str) -> TableName {
     TableName { database: database.into(), table: table.into() }

@@ -9,14 +9,14 @@ use publication_protocol::admission::checks::{
     Audit, ContentAnswer, ContentAsk, Keys, Measured, MemberContent, Scan,
 };
 use publication_protocol::authority::Mutation;
+use publication_protocol::driver::intent::Intent;
+use publication_protocol::driver::publisher::{Ports, Request, reconcile};
 use publication_protocol::driver::set::{self, SetTracker};
 use publication_protocol::driver::{Conclusion, End, ObjectState, Tracker};
-use publication_protocol::identity::{Names, target_key};
-use publication_protocol::intent::Intent;
-use publication_protocol::ports::ReadFailure;
-use publication_protocol::publisher::{Ports, Request, reconcile};
+use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::record::{Extension, Record, Reference, VersionedRow};
-use publication_protocol::sqltext::{Ddl, Statement, TableName};
+use publication_protocol::sql::parse::{Ddl, Statement, TableName};
+use publication_protocol::types::identity::{Names, target_key};
 use std::collections::BTreeMap;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard};

@@ -3,20 +3,23 @@
 use super::build::TARGET;
 use super::world::{Fault, Inner, World};
 use super::{build, facts, shards};
-use publication_protocol::activity::{ActivityAnswer, MemberActivity, RunningQuery};
+use publication_protocol::admission::activity::{ActivityAnswer, MemberActivity, RunningQuery};
+use publication_protocol::admission::preflight::rights::Right;
+use publication_protocol::admission::preflight::{FailedRead, PreflightAnswer, PreflightAsk};
+use publication_protocol::authority::control_table::BINDING_KEY;
+use publication_protocol::authority::read::AuthorityRead;
+use publication_protocol::authority::refusal::Refusal;
 use publication_protocol::authority::{DispatchPermit, Mutation, MutationAnswer, MutationOutcome, Now};
-use publication_protocol::facade::BINDING_KEY;
-use publication_protocol::generation::TableFact;
-use publication_protocol::identity::{CorrelationToken, Random, RootId, ServerUuid};
-use publication_protocol::ports::{
-    AuthorityRead, Catalog, ControlTable, Ddl, Environment, MemberAnswer, MembersAnswer, MembersAsk, Order,
-    Owners, Processes, ReadFailure, Scope, SendOutcome,
+use publication_protocol::driver::ports::{
+    Catalog, ControlTable, Ddl, Environment, Order, Owners, Processes, SendOutcome,
 };
-use publication_protocol::preflight::rights::Right;
-use publication_protocol::preflight::{Backlog, FailedRead, PreflightAnswer, PreflightAsk};
-use publication_protocol::queue::QueueRow;
+use publication_protocol::observation::backlog::Backlog;
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::generation::TableFact;
+use publication_protocol::observation::members::{MemberAnswer, MembersAnswer, MembersAsk, Scope};
+use publication_protocol::observation::queue::QueueRow;
 use publication_protocol::record::{Owner, VersionedRow};
-use publication_protocol::refusal::Refusal;
+use publication_protocol::types::identity::{CorrelationToken, Random, RootId, ServerUuid};
 use std::future::{pending, poll_fn};
 use std::ops::Range;
 use std::task::Poll;

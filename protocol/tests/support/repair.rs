@@ -7,31 +7,33 @@ use super::ports::Worker;
 use super::verdicts::slot_name;
 use super::world::World;
 use futures::executor::block_on;
-use publication_protocol::activity::ActivityAnswer;
-use publication_protocol::adjudicate::{self, Outcome};
 use publication_protocol::admission::Terms;
+use publication_protocol::admission::activity::ActivityAnswer;
 use publication_protocol::admission::checks::{
     ApprovalNeed, Check, ContentAnswer, ContentAsk, Measured, MemberContent, Test,
 };
+use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::authority::DispatchPermit;
-use publication_protocol::authority::local::{Local, LocalOutcome, LocalPermit};
-use publication_protocol::code::ErrorCode;
+use publication_protocol::authority::local::{LocalOutcome, LocalPermit};
+use publication_protocol::driver::intent::Intent;
+use publication_protocol::driver::ports::{Catalog, Ddl, Order, Processes, SendOutcome};
+use publication_protocol::driver::publisher::{Ports, Request, reconcile};
 use publication_protocol::driver::upkeep::{self, Remembered, Upkeep};
+use publication_protocol::driver::verdict::{self, Outcome};
 use publication_protocol::driver::{Conclusion, End, Memory, ObjectState, Requeue, Tracker};
-use publication_protocol::generation::{NotAGeneration, TableFact};
-use publication_protocol::identity::CorrelationToken;
-use publication_protocol::intent::Intent;
-use publication_protocol::ports::{
-    Catalog, Ddl, MembersAnswer, MembersAsk, Order, Processes, ReadFailure, SendOutcome,
-};
-use publication_protocol::preflight::{Backlog, PreflightAnswer, PreflightAsk};
-use publication_protocol::publisher::{Ports, Request, reconcile};
-use publication_protocol::queue::QueueRow;
+use publication_protocol::observation::backlog::Backlog;
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::generation::{NotAGeneration, TableFact};
+use publication_protocol::observation::members::{MembersAnswer, MembersAsk};
+use publication_protocol::observation::queue::QueueRow;
 use publication_protocol::receipt::{ExtendedDocument, Scene, of_extended, verify_extended};
-use publication_protocol::record::{Extension, Record};
-use publication_protocol::repair::{Direction, RepairVerdict};
-use publication_protocol::sqltext::Ddl as Text;
+use publication_protocol::record::{Direction, Extension, Record};
+use publication_protocol::sql::local::Local;
+use publication_protocol::sql::parse::Ddl as Text;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::identity::CorrelationToken;
 use publication_protocol::verdict::Afresh;
+use publication_protocol::verdict::repair::RepairVerdict;
 use std::sync::{Mutex, MutexGuard};
 
 /// Stands for a guard among the generations.
@@ -268,9 +270,9 @@ impl Repairer {
         block_on(upkeep::pass(request, &mut self.remembered, &ports, || false))
     }
 
-    pub fn verdict_ports(&self) -> adjudicate::Ports<'_, Worker, Servers, Servers, Servers, Worker> {
+    pub fn verdict_ports(&self) -> verdict::Ports<'_, Worker, Servers, Servers, Servers, Worker> {
         let (servers, worker) = (&self.servers, &self.servers.worker);
-        adjudicate::Ports {
+        verdict::Ports {
             control: worker,
             catalog: servers,
             ddl: servers,
@@ -282,7 +284,7 @@ impl Repairer {
     /// What `inspect` reads.
     pub fn look(&self) -> (Afresh, Extension) {
         let (name, ports) = (slot_name(), self.verdict_ports());
-        let found = block_on(adjudicate::look_extended(&name, DEADLINES, &mut Memory::default(), &ports));
+        let found = block_on(verdict::look_extended(&name, DEADLINES, &mut Memory::default(), &ports));
         found.expect("everybody answers").expect("a record")
     }
 
@@ -295,7 +297,7 @@ impl Repairer {
 
     pub fn apply(&self, verdict: &RepairVerdict) -> Outcome {
         let (name, ports) = (slot_name(), self.verdict_ports());
-        block_on(adjudicate::pass_repair(&name, verdict, DEADLINES, &mut Memory::default(), &ports)).0
+        block_on(verdict::pass_repair(&name, verdict, DEADLINES, &mut Memory::default(), &ports)).0
     }
 
     pub fn order(&self, direction: Direction) {

@@ -4,18 +4,20 @@ use crate::support::build;
 use crate::support::contents::table;
 use crate::support::ddl_queue::execute_on;
 use crate::support::ports::Worker;
-use publication_protocol::activity::ActivityAnswer;
+use publication_protocol::admission::activity::ActivityAnswer;
 use publication_protocol::admission::checks::{ContentAnswer, ContentAsk, MemberContent};
+use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::authority::DispatchPermit;
-use publication_protocol::authority::local::{Local, LocalOutcome, LocalPermit};
-use publication_protocol::identity::{CorrelationToken, ServerUuid};
-use publication_protocol::ports::{
-    Catalog, Ddl, MembersAnswer, MembersAsk, Order, Processes, ReadFailure, SendOutcome,
-};
-use publication_protocol::preflight::{Backlog, PreflightAnswer, PreflightAsk};
-use publication_protocol::queue::QueueRow;
-use publication_protocol::refusal::Refusal;
-use publication_protocol::sqltext::Ddl as Text;
+use publication_protocol::authority::local::{LocalOutcome, LocalPermit};
+use publication_protocol::authority::refusal::Refusal;
+use publication_protocol::driver::ports::{Catalog, Ddl, Order, Processes, SendOutcome};
+use publication_protocol::observation::backlog::Backlog;
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::members::{MembersAnswer, MembersAsk};
+use publication_protocol::observation::queue::QueueRow;
+use publication_protocol::sql::local::Local;
+use publication_protocol::sql::parse::Ddl as Text;
+use publication_protocol::types::identity::{CorrelationToken, ServerUuid};
 
 /// A table's content version is the generation of `version of <table>`. A member that refuses `repair` fails its EXCHANGE.
 pub struct Reader(pub Worker);

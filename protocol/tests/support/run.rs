@@ -3,9 +3,9 @@
 use super::ports::Worker;
 use super::world::World;
 use futures::task::noop_waker;
+use publication_protocol::driver::intent::Intent;
+use publication_protocol::driver::publisher::{Ports, Request, reconcile, resume};
 use publication_protocol::driver::{Conclusion, End, Memory, ObjectState, Report, Requeue, Retries, Tracker};
-use publication_protocol::intent::Intent;
-use publication_protocol::publisher::{Ports, Request, reconcile, resume};
 use publication_protocol::receipt::{self, Document, Flaw, Look, Scene, merged, verify};
 use std::cell::Cell;
 use std::pin::Pin;

@@ -4,10 +4,10 @@
 
 use super::build::{admissible, healthy, server};
 use super::world::World;
-use publication_protocol::generation::{GenerationIdentity, TableFact};
-use publication_protocol::identity::{ServerUuid, TableUuid};
-use publication_protocol::ports::MembersAnswer;
-use publication_protocol::preflight::PreflightAnswer;
+use publication_protocol::admission::preflight::PreflightAnswer;
+use publication_protocol::observation::generation::{GenerationIdentity, TableFact};
+use publication_protocol::observation::members::MembersAnswer;
+use publication_protocol::types::identity::{ServerUuid, TableUuid};
 
 pub const TWO_BY_TWO: &[u32] = &[2, 2];
 

@@ -4,10 +4,10 @@ use super::ports::Worker;
 use super::world::World;
 use futures::executor::block_on;
 use publication_protocol::authority::Mutation;
+use publication_protocol::driver::intent::Intent;
+use publication_protocol::driver::ports::{Catalog, ControlTable, Ddl, Environment, Owners};
 use publication_protocol::driver::{Call, Driver, Input, Memory, Report, Tick};
-use publication_protocol::identity::ServerUuid;
-use publication_protocol::intent::Intent;
-use publication_protocol::ports::{Catalog, ControlTable, Ddl, Environment, Owners};
+use publication_protocol::types::identity::ServerUuid;
 
 pub struct Stepper {
     pub worker: Worker,

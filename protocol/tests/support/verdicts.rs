@@ -5,16 +5,16 @@ use super::ports::Worker;
 use super::stepper::Stepper;
 use super::world::World;
 use futures::executor::block_on;
-use publication_protocol::adjudicate::{Outcome, Ports, SlotName, look, pass};
-use publication_protocol::code::ErrorCode;
+use publication_protocol::driver::intent::Intent;
+use publication_protocol::driver::verdict::{Outcome, Ports, SlotName, look, pass};
 use publication_protocol::driver::{Call, Input, Memory};
-use publication_protocol::generation::TableFact;
-use publication_protocol::intent::Intent;
-use publication_protocol::limits::Deadlines;
-use publication_protocol::ports::MembersAnswer;
+use publication_protocol::observation::generation::TableFact;
+use publication_protocol::observation::members::MembersAnswer;
 use publication_protocol::receipt::{self, Scene, verify};
 use publication_protocol::record::{Record, Slot};
-use publication_protocol::sqltext::{Ddl, Statement, TableName};
+use publication_protocol::sql::parse::{Ddl, Statement, TableName};
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::limits::Deadlines;
 use publication_protocol::verdict::{Afresh, Decision, Verdict};
 
 /// Where a person puts what bore the candidate's name.

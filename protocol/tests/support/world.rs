@@ -3,16 +3,16 @@
 
 use super::build::{self, NEW, OLD, TARGET};
 pub use super::ddl_queue::{Entry, Execution};
+use publication_protocol::authority::control_table::{BINDING_KEY, FacadeBinding, FacadeSeen};
+use publication_protocol::authority::refusal::ErrorResponse;
 use publication_protocol::authority::{Mutation, MutationOutcome, Now};
-use publication_protocol::facade::{BINDING_KEY, FacadeBinding, FacadeSeen};
-use publication_protocol::identity::RootId;
-use publication_protocol::phase::Phase;
-use publication_protocol::ports::ReadFailure;
-use publication_protocol::preflight::Backlog;
-use publication_protocol::queue::QueueRow;
+use publication_protocol::observation::backlog::Backlog;
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::queue::QueueRow;
 use publication_protocol::record::{Record, VersionedRow};
-use publication_protocol::refusal::ErrorResponse;
-use publication_protocol::sqltext::{Ddl, Statement};
+use publication_protocol::sql::parse::{Ddl, Statement};
+use publication_protocol::types::identity::RootId;
+use publication_protocol::types::phase::Phase;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 

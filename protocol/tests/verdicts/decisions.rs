@@ -8,13 +8,13 @@ use crate::support::verdicts::{
     served, swap_with_private, until_send, verdict,
 };
 use crate::support::world::{Fault, World};
-use publication_protocol::adjudicate::Outcome;
-use publication_protocol::classify::Classification;
-use publication_protocol::code::ErrorCode;
+use publication_protocol::driver::verdict::Outcome;
 use publication_protocol::driver::{End, Memory, Requeue};
-use publication_protocol::identity::Names;
-use publication_protocol::phase::Phase;
 use publication_protocol::record::Ending;
+use publication_protocol::strategy::exchange::classify::Classification;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::identity::Names;
+use publication_protocol::types::phase::Phase;
 use publication_protocol::verdict::Decision;
 
 /// EXCHANGE fails on the second of two members.
@@ -27,7 +27,7 @@ fn partial() -> World {
 }
 
 /// EXCHANGE was to be sent, and never left.
-fn unknown(existing: bool) -> (World, (String, publication_protocol::sqltext::Statement)) {
+fn unknown(existing: bool) -> (World, (String, publication_protocol::sql::parse::Statement)) {
     let world = World::new(2, existing);
     let statement = until_send(&world, &intent(), 1);
     assert_eq!(world.phase(), Some(Phase::Dispatching));
@@ -112,7 +112,7 @@ fn failed_unchanged_is_not_applied_without_a_rename() {
 }
 
 /// A second operation: the world's own judge counts one publication only, so the passes are run here.
-fn until_quiet_second(world: &World, intent: &publication_protocol::intent::Intent) -> End {
+fn until_quiet_second(world: &World, intent: &publication_protocol::driver::intent::Intent) -> End {
     let mut memory = Memory::default();
     for _ in 0..50 {
         let report = one(world, intent, memory).unwrap();

@@ -5,14 +5,14 @@ use crate::support::build::{
     ALIEN, CANDIDATE, NEW, OLD, RETIRED, TARGET, dispatched, now, prepared, queue_row, record_in, server,
 };
 use crate::support::verdicts::{afresh, put};
-use publication_protocol::canonical::Digest;
-use publication_protocol::evidence::{queue_digest, tokens};
-use publication_protocol::generation::{NotAGeneration, TableFact};
-use publication_protocol::identity::Action;
-use publication_protocol::phase::Phase;
-use publication_protocol::ports::ReadFailure;
-use publication_protocol::queue::{ExceptionText, QueueRow};
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::generation::{NotAGeneration, TableFact};
+use publication_protocol::observation::queue::{ExceptionText, QueueRow};
 use publication_protocol::record::{Fence, Record};
+use publication_protocol::types::canonical::Digest;
+use publication_protocol::types::identity::Action;
+use publication_protocol::types::phase::Phase;
+use publication_protocol::verdict::evidence::{queue_digest, tokens};
 use publication_protocol::verdict::{Afresh, Decision, Verdict, judge};
 
 fn unfinished(record: &Record, at: u32) -> QueueRow {
@@ -93,8 +93,8 @@ fn the_digest_changes_with_everything_that_a_decision_rests_on() {
     assert_ne!(queue_digest(None), queue_digest(Some(&[])));
 }
 
-fn prepared_fence() -> publication_protocol::identity::FenceToken {
-    publication_protocol::identity::FenceToken::draw(&crate::support::build::random(4_711))
+fn prepared_fence() -> publication_protocol::types::identity::FenceToken {
+    publication_protocol::types::identity::FenceToken::draw(&crate::support::build::random(4_711))
 }
 
 // proves: J-1, J-3

@@ -5,14 +5,14 @@ use crate::support::build::{
     ALIEN, CANDIDATE, NEW, OLD, REPRINTED, RETIRED, TARGET, now, queue_row, record_in, server,
 };
 use crate::support::verdicts::{afresh, put};
-use publication_protocol::canonical::Digest;
-use publication_protocol::code::ErrorCode;
-use publication_protocol::finding::Severity;
-use publication_protocol::generation::{GenerationIdentity, NotAGeneration, TableFact};
-use publication_protocol::phase::Phase;
-use publication_protocol::ports::ReadFailure;
-use publication_protocol::queue::{ExceptionText, QueueRow};
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::generation::{GenerationIdentity, NotAGeneration, TableFact};
+use publication_protocol::observation::queue::{ExceptionText, QueueRow};
 use publication_protocol::record::Record;
+use publication_protocol::types::canonical::Digest;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Severity;
+use publication_protocol::types::phase::Phase;
 use publication_protocol::verdict::{Afresh, Decision, Verdict, judge};
 
 fn judged(afresh: &Afresh, decision: Decision) -> Result<Record, String> {
@@ -319,8 +319,8 @@ fn what_became_of_an_operation_is_said_when_another_holds_the_slot() {
 #[test]
 fn a_rebound_waits_while_the_members_cannot_be_read_or_do_not_agree() {
     use crate::support::build;
-    use publication_protocol::admission::read_failure;
-    use publication_protocol::finding::Finding;
+    use publication_protocol::observation::unread::read_failure;
+    use publication_protocol::types::finding::Finding;
     use publication_protocol::verdict::named_inventory;
     let wanted = build::inventory(2).digest();
     for finding in [

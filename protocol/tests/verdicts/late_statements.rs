@@ -9,11 +9,11 @@ use crate::support::verdicts::{
 };
 use crate::support::world::{MemberSim, World};
 use publication_protocol::driver::{End, Memory, Report};
-use publication_protocol::phase::Phase;
+use publication_protocol::types::phase::Phase;
 use publication_protocol::verdict::Decision;
 
 /// EXCHANGE was to be sent, and never left.
-fn unknown(existing: bool) -> (World, (String, publication_protocol::sqltext::Statement)) {
+fn unknown(existing: bool) -> (World, (String, publication_protocol::sql::parse::Statement)) {
     let world = World::new(2, existing);
     let statement = until_send(&world, &intent(), 1);
     assert_eq!(world.phase(), Some(Phase::Dispatching));

@@ -7,11 +7,11 @@ use crate::support::run::{begin, finish, poll, until_quiet};
 use crate::support::verdicts::{held_up, see, served, slot_name, verdict};
 use crate::support::world::World;
 use futures::task::noop_waker;
-use publication_protocol::adjudicate::{Outcome, Ports, pass};
-use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::Memory;
-use publication_protocol::phase::Phase;
+use publication_protocol::driver::verdict::{Outcome, Ports, pass};
 use publication_protocol::record::{Record, VersionedRow};
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::phase::Phase;
 use publication_protocol::verdict::Decision;
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -79,7 +79,7 @@ fn a_verdict_loses_every_race_against_the_operation() {
 /// A verdict with evidence of an earlier version.
 fn verdict_of_before(world: &World) -> publication_protocol::verdict::Verdict {
     let now = verdict(world, Decision::NotApplied);
-    let evidence = publication_protocol::canonical::Digest::of_bytes(b"before");
+    let evidence = publication_protocol::types::canonical::Digest::of_bytes(b"before");
     publication_protocol::verdict::Verdict { evidence, ..now }
 }
 

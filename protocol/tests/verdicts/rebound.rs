@@ -9,15 +9,17 @@ use crate::support::run::{one, until_quiet};
 use crate::support::verdicts::{applied, decide, held_up, once, see, served, verdict};
 use crate::support::world::{Execution, Fault, MemberSim, World};
 use futures::executor::block_on;
-use publication_protocol::adjudicate::{ClusterName, Outcome, Ports, look_at_cluster, pass_over_cluster};
-use publication_protocol::canonical::Digest;
-use publication_protocol::code::ErrorCode;
+use publication_protocol::authority::control_table::FacadeBinding;
+use publication_protocol::driver::verdict::{
+    ClusterName, Outcome, Ports, look_at_cluster, pass_over_cluster,
+};
 use publication_protocol::driver::{End, Memory};
-use publication_protocol::facade::FacadeBinding;
-use publication_protocol::identity::RootId;
-use publication_protocol::phase::Phase;
-use publication_protocol::queue::QueueView;
+use publication_protocol::observation::queue::QueueView;
 use publication_protocol::record::VersionedRow;
+use publication_protocol::types::canonical::Digest;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::identity::RootId;
+use publication_protocol::types::phase::Phase;
 use publication_protocol::verdict::Decision;
 
 /// A facade bound to as many members.

@@ -5,7 +5,7 @@ use crate::api::{ConditionType, Outcome, ReplicaStatus, StatementStatus};
 use crate::cli::named;
 use crate::presentation::text::{columns, wrapped};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use publication_protocol::code::ErrorCode;
+use publication_protocol::types::code::ErrorCode;
 
 const WIDTH: usize = 110;
 

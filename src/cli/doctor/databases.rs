@@ -5,12 +5,12 @@ use crate::api::PublicationCluster;
 use crate::clickhouse::MemberCatalog;
 use crate::cluster_access::scopes;
 use crate::presentation::note::{Level, Note};
-use publication_protocol::database::{DatabaseAsk, LogEntries};
-use publication_protocol::inventory::Inventory;
-use publication_protocol::ports::Catalog;
-use publication_protocol::preflight::backlog;
-use publication_protocol::preflight::rights::DatabaseScope;
-use publication_protocol::rule::Rule;
+use publication_protocol::admission::preflight::backlog;
+use publication_protocol::admission::preflight::rights::DatabaseScope;
+use publication_protocol::driver::ports::Catalog;
+use publication_protocol::observation::database::{DatabaseAsk, LogEntries};
+use publication_protocol::observation::inventory::Inventory;
+use publication_protocol::types::rule::Rule;
 
 const CHECK: &str = "Replicated databases";
 const OLDER: &str =

@@ -4,8 +4,8 @@ use super::judge::{named, plain};
 use crate::clickhouse::Connection;
 use crate::clickhouse::catalog::checkup::empty_definitions;
 use crate::presentation::note::{Level, Note};
-use publication_protocol::rule::Rule;
-use publication_protocol::unstable::hidden_definitions;
+use publication_protocol::admission::preflight::hidden::hidden_definitions;
+use publication_protocol::types::rule::Rule;
 
 const CHECK: &str = "definitions";
 

@@ -3,8 +3,8 @@
 use super::judge::plain;
 use crate::clickhouse::{Connection, KeeperQueue, Unproven};
 use crate::presentation::note::{Level, Note};
-use publication_protocol::ports::ReadFailure;
-use publication_protocol::rule::Rule;
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::types::rule::Rule;
 
 /// Runs the same probe. Both sources are safe, so the note never changes the verdict. A server that cannot be read has its own
 /// check.

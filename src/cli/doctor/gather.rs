@@ -16,10 +16,10 @@ use crate::environment::now;
 use crate::presentation::note::{Level, Note};
 use crate::presentation::text::causes;
 use kube::{Api, Client};
-use publication_protocol::activity::{ActivityAnswer, ddl_forbidden};
-use publication_protocol::admission::read_failure;
-use publication_protocol::facade::BINDING_KEY;
-use publication_protocol::ports::{Catalog, ControlTable};
+use publication_protocol::admission::activity::{ActivityAnswer, ddl_forbidden};
+use publication_protocol::authority::control_table::BINDING_KEY;
+use publication_protocol::driver::ports::{Catalog, ControlTable};
+use publication_protocol::observation::unread::read_failure;
 use std::sync::Arc;
 
 /// Everything that is there to be read; a finding ends only what depends on it.

@@ -8,10 +8,11 @@ use crate::clickhouse::catalog::checkup::Checkup;
 use crate::clickhouse::catalog::probe::{EndpointProbe, ServerProbe};
 use crate::cluster_access::examination::member_of;
 use crate::presentation::note::{CHECK_KUBECONFIG, Level, Named, Note, grouped};
-use publication_protocol::code::ErrorCode;
-use publication_protocol::finding::{Finding, Severity};
-use publication_protocol::ports::{AuthorityRead, MembersAnswer};
-use publication_protocol::queue::QueueRow;
+use publication_protocol::authority::read::AuthorityRead;
+use publication_protocol::observation::members::MembersAnswer;
+use publication_protocol::observation::queue::QueueRow;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::{Finding, Severity};
 
 /// What was read.
 #[derive(Debug, Default)]

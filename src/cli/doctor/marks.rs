@@ -6,11 +6,12 @@ use crate::clickhouse::rebuild::Servers;
 use crate::clickhouse::{Authority, Connection};
 use crate::controller::last_paused;
 use crate::presentation::note::{Level, Note};
-use publication_protocol::identity::{CANDIDATE_INFIX, RETIRED_INFIX};
-use publication_protocol::quoting::identifier;
-use publication_protocol::rule::Rule;
-use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::rebuild::{Mark, RebuildPort};
+use publication_protocol::driver::rebuild::port::RebuildPort;
+use publication_protocol::sql::marks::Mark;
+use publication_protocol::sql::parse::TableName;
+use publication_protocol::sql::quoting::identifier;
+use publication_protocol::types::identity::{CANDIDATE_INFIX, RETIRED_INFIX};
+use publication_protocol::types::rule::Rule;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

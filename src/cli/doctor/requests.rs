@@ -11,12 +11,12 @@ use crate::presentation::note::{Level, Note};
 use futures::future::join_all;
 use k8s_openapi::api::core::v1::Namespace;
 use kube::{Api, Client, ResourceExt};
-use publication_protocol::admission::read_failure;
-use publication_protocol::code::ErrorCode;
-use publication_protocol::preflight::Grant;
-use publication_protocol::rule::Rule;
-use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::holds;
+use publication_protocol::admission::preflight::Grant;
+use publication_protocol::admission::preflight::grants::holds;
+use publication_protocol::observation::unread::read_failure;
+use publication_protocol::sql::parse::TableName;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::rule::Rule;
 use std::collections::{BTreeMap, BTreeSet};
 
 const CHECK: &str = "SQL requests";

@@ -12,21 +12,22 @@ use crate::cluster_access::scopes;
 use crate::cluster_access::status::stage;
 use crate::presentation::label::Label;
 use crate::presentation::note::{Level, Note};
-use publication_protocol::admission::read_failure;
-use publication_protocol::code::ErrorCode;
-use publication_protocol::driver::bootstrap::Stage;
-use publication_protocol::facade::{
+use publication_protocol::admission::preflight::rights::Grantee;
+use publication_protocol::admission::preflight::{self, FailedRead, versions};
+use publication_protocol::authority::control_table::{
     Bootstraps, FACADE_TABLE, FacadeBinding, FacadeDecision, FacadeMemory, bootstraps, decide,
 };
-use publication_protocol::finding::{Finding, Severity};
-use publication_protocol::identity::{RootId, ServerUuid};
-use publication_protocol::inventory::Inventory;
-use publication_protocol::loss::accepted;
-use publication_protocol::ports::{AuthorityRead, ReadFailure};
-use publication_protocol::preflight::rights::Grantee;
-use publication_protocol::preflight::{self, FailedRead, versions};
-use publication_protocol::rule::Rule;
-use publication_protocol::sqltext::TableName;
+use publication_protocol::authority::read::AuthorityRead;
+use publication_protocol::driver::bootstrap::Stage;
+use publication_protocol::driver::loss::accepted;
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::inventory::Inventory;
+use publication_protocol::observation::unread::read_failure;
+use publication_protocol::sql::parse::TableName;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::{Finding, Severity};
+use publication_protocol::types::identity::{RootId, ServerUuid};
+use publication_protocol::types::rule::Rule;
 use std::collections::BTreeSet;
 
 const CONNECTIONS: &str = Label::ReplicaConnections.into_str();

@@ -6,9 +6,9 @@ use crate::cli::installer::Installer;
 use crate::clickhouse::Connection;
 use crate::clickhouse::catalog::survey::Surveyor;
 use crate::presentation::note::{Level, Note};
-use publication_protocol::code::ErrorCode;
-use publication_protocol::rule::Rule;
-use publication_protocol::unstable::server_error::BAD_ARGUMENTS;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::rule::Rule;
+use publication_protocol::types::server_error::BAD_ARGUMENTS;
 
 const CHECK: &str = "server settings";
 

@@ -5,8 +5,8 @@ use crate::api::PublicationCluster;
 use crate::clickhouse::catalog::checkup::replicas;
 use crate::clickhouse::{Connection, records};
 use crate::presentation::note::{Level, Note};
-use publication_protocol::inventory::Inventory;
-use publication_protocol::rule::Rule;
+use publication_protocol::observation::inventory::Inventory;
+use publication_protocol::types::rule::Rule;
 use std::collections::{BTreeMap, BTreeSet};
 
 const CHECK: &str = "tables";

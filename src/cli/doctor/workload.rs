@@ -7,8 +7,8 @@ use crate::clickhouse::workload::schedulers;
 use crate::cluster_access::credentials::{Asker, connect_rebuild_user};
 use crate::presentation::note::{Level, Note};
 use kube::Client;
-use publication_protocol::rule::Rule;
-use publication_protocol::unstable::rebuild::{Scheduler, Workload};
+use publication_protocol::rebuild::workload::{Scheduler, Workload};
+use publication_protocol::types::rule::Rule;
 
 const CHECK: &str = "waiting writers";
 const OPEN_IT: &str = "A rebuild opens it after its switch. If no operator runs, use `rebuild DATABASE.TABLE --lift`. If no rebuild is switching, give it its own max_queries_per_second and max_burst_queries again.";

@@ -15,8 +15,8 @@ use crate::cluster_access::rebuild::variant;
 use crate::loader::{Adjustment, Reversal, Session, Target};
 use clap::Args as ClapArgs;
 use clap::builder::NonEmptyStringValueParser;
-use publication_protocol::identity::{CANDIDATE_INFIX, PARTITION_INFIX};
-use publication_protocol::unstable::rebuild::Variant;
+use publication_protocol::record::rebuild::Variant;
+use publication_protocol::types::identity::{CANDIDATE_INFIX, PARTITION_INFIX};
 use std::process::ExitCode;
 use std::time::Duration;
 

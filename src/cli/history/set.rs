@@ -10,7 +10,7 @@ use crate::cli::submit::{Spec, Submission};
 use crate::cli::target::{Table, qualified};
 use crate::environment::kube_now;
 use kube::{Api, ResourceExt};
-use publication_protocol::canonical::Canonical;
+use publication_protocol::types::canonical::Canonical;
 
 const NAME_PREFIX_MAX: usize = 40;
 

@@ -11,7 +11,7 @@ use crate::cli::submit::Submission;
 use crate::cli::target::Table;
 use kube::api::PostParams;
 use kube::{Api, ResourceExt};
-use publication_protocol::rule::Rule;
+use publication_protocol::types::rule::Rule;
 use std::time::Duration;
 
 const POLL: Duration = Duration::from_millis(500);

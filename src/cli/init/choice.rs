@@ -2,7 +2,7 @@
 
 use super::login::is_loopback;
 use crate::clickhouse::catalog::survey::KnownCluster;
-use publication_protocol::sqltext::printable;
+use publication_protocol::types::text::printable;
 use std::collections::BTreeSet;
 
 /// The Altinity operator adds these arrangements of the same servers to the user's own cluster.
@@ -66,7 +66,7 @@ pub(super) fn size(cluster: &KnownCluster) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use publication_protocol::inventory::ClusterRow;
+    use publication_protocol::observation::inventory::ClusterRow;
 
     /// The server is the host `ch-0`, or `localhost`.
     fn cluster(name: &str, hosts: &[&str]) -> KnownCluster {

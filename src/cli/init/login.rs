@@ -4,8 +4,8 @@ use super::Args;
 use crate::clickhouse::{
     ClientCertificate, Connection, ConnectionError, ConnectionSpec, Endpoint, Timeouts, TlsError, TlsMaterial,
 };
-use publication_protocol::admission::read_failure;
-use publication_protocol::ports::{ReadFailure, Silence};
+use publication_protocol::observation::failure::{ReadFailure, Silence};
+use publication_protocol::observation::unread::read_failure;
 use std::collections::BTreeMap;
 use std::env::{self, VarError};
 use std::fmt;

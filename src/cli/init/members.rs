@@ -6,8 +6,8 @@ use crate::clickhouse::catalog::probe::{ServerProbe, probe};
 use crate::clickhouse::catalog::survey::KnownCluster;
 use crate::cluster_access::discovery::member_endpoint;
 use futures::future::join_all;
-use publication_protocol::inventory::{ClusterRow, row_name};
-use publication_protocol::ports::ReadFailure;
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::inventory::{ClusterRow, row_name};
 
 /// One member of the cluster.
 pub(super) struct Member {

@@ -14,7 +14,7 @@ use super::failure::Failure;
 use super::output::put;
 use clap::{Args as ClapArgs, ValueHint};
 use login::{Address, Login, password};
-use publication_protocol::facade::FACADE_TABLE;
+use publication_protocol::authority::control_table::FACADE_TABLE;
 use std::io::IsTerminal;
 use std::path::PathBuf;
 use std::process::ExitCode;

@@ -7,8 +7,8 @@ use crate::cli::password::create_user;
 use crate::cli::printed::as_typed;
 use crate::cli::{grants, request_grants};
 use crate::presentation::text::{screen, wrapped};
-use publication_protocol::quoting::identifier;
-use publication_protocol::sqltext::TableName;
+use publication_protocol::sql::parse::TableName;
+use publication_protocol::sql::quoting::identifier;
 
 const WIDTH: usize = 110;
 

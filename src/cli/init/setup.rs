@@ -13,10 +13,10 @@ use crate::clickhouse::catalog::survey::{KnownCluster, Survey, Surveyor};
 use crate::clickhouse::workload::scheduler;
 use crate::cluster_access::examination::{Capability, inventory_of, missing_capabilities};
 use crate::presentation::note::Level;
-use publication_protocol::finding::Severity;
-use publication_protocol::inventory::{accept_internal_replication_off, row_name};
-use publication_protocol::limits::MEMBERS_MAX;
-use publication_protocol::quoting::identifier;
+use publication_protocol::observation::inventory::{accept_internal_replication_off, row_name};
+use publication_protocol::sql::quoting::identifier;
+use publication_protocol::types::finding::Severity;
+use publication_protocol::types::limits::MEMBERS_MAX;
 use serde_json::json;
 use std::collections::BTreeSet;
 

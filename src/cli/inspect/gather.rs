@@ -9,16 +9,17 @@ use crate::cluster_access::credentials::{connect_as_caller, deadlines};
 use crate::cluster_access::no_cluster;
 use crate::environment::{System, now};
 use kube::{Api, Client, ResourceExt};
-use publication_protocol::adjudicate::{
+use publication_protocol::driver::Memory;
+use publication_protocol::driver::ports::Catalog;
+use publication_protocol::driver::verdict::{
     ClusterAfresh, ClusterName, Ports, SlotName, look_at_cluster, look_extended,
 };
-use publication_protocol::code::ErrorCode;
-use publication_protocol::driver::Memory;
-use publication_protocol::finding::Finding;
-use publication_protocol::identity::RootId;
-use publication_protocol::ports::{Catalog, MembersAnswer, MembersAsk, Scope};
+use publication_protocol::observation::members::{MembersAnswer, MembersAsk, Scope};
 use publication_protocol::record::{Extension, Slot};
-use publication_protocol::rule::Rule;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::identity::RootId;
+use publication_protocol::types::rule::Rule;
 use publication_protocol::verdict::Afresh;
 use std::sync::Arc;
 

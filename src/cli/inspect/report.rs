@@ -3,11 +3,11 @@
 use super::Found;
 use super::unknown::{WithoutSlot, bearers};
 use crate::presentation::label::Label;
-use publication_protocol::generation::{NotAGeneration, TableFact};
-use publication_protocol::ports::MemberAnswer;
-use publication_protocol::queue::{HostResult, QueueView};
+use publication_protocol::observation::generation::{NotAGeneration, TableFact};
+use publication_protocol::observation::members::MemberAnswer;
+use publication_protocol::observation::queue::{HostResult, QueueView};
 use publication_protocol::record::{Dispatch, Extension, MemberTables, Record};
-use publication_protocol::replica::{MemberState, observe_extended};
+use publication_protocol::strategy::exchange::replica::{MemberState, observe_extended};
 use publication_protocol::verdict::Afresh;
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -184,7 +184,7 @@ fn slot(seen: &Afresh, extension: &Extension) -> Slot {
 }
 
 fn sent(record: &Record, dispatch: &Dispatch, seen: &Afresh) -> Sent {
-    let name = |server: &publication_protocol::identity::ServerUuid| {
+    let name = |server: &publication_protocol::types::identity::ServerUuid| {
         let inventory = &record.payload.inventory;
         inventory.by_uuid(server).map_or_else(|| server.to_string(), |member| inventory.name_of(member))
     };
@@ -263,7 +263,7 @@ fn fences(seen: &Afresh) -> Vec<Fenced> {
 fn members(
     seen: &Afresh,
     extension: &Extension,
-    states: &BTreeMap<publication_protocol::identity::ServerUuid, MemberState>,
+    states: &BTreeMap<publication_protocol::types::identity::ServerUuid, MemberState>,
 ) -> Vec<Seen> {
     let record = &seen.slot.record;
     let inventory = &record.payload.inventory;

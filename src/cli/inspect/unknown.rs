@@ -1,9 +1,9 @@
 //! A name without a slot: whether it is anything at all, or was mistyped.
 
 use crate::presentation::label::Label;
-use publication_protocol::generation::{NotAGeneration, TableFact};
-use publication_protocol::inventory::row_name;
-use publication_protocol::ports::{MemberAnswer, MembersAnswer};
+use publication_protocol::observation::generation::{NotAGeneration, TableFact};
+use publication_protocol::observation::inventory::row_name;
+use publication_protocol::observation::members::{MemberAnswer, MembersAnswer};
 use serde::Serialize;
 use std::collections::BTreeMap;
 

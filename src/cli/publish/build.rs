@@ -12,7 +12,7 @@ use crate::loader::{
     Adjustment, Candidate, Content, ELSEWHERE, Error, Query, Route, Session, Sources, Target, check_values,
 };
 use k8s_openapi::jiff::Timestamp;
-use publication_protocol::identity::{CANDIDATE_INFIX, Names, PARTITION_INFIX};
+use publication_protocol::types::identity::{CANDIDATE_INFIX, Names, PARTITION_INFIX};
 use std::io::IsTerminal;
 use std::time::Duration;
 

@@ -12,7 +12,7 @@ use crate::kubernetes::result::is_restored;
 use crate::loader::{Candidate, Route};
 use kube::ResourceExt;
 use kube::api::{DeleteParams, Preconditions};
-use publication_protocol::unstable::rebuild::Variant;
+use publication_protocol::record::rebuild::Variant;
 use std::time::{Duration, Instant};
 
 /// The UUIDs of the candidate that this command has created. After an EXCHANGE its name holds a table with another.

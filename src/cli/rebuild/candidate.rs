@@ -11,8 +11,8 @@ use crate::cli::target::{Table, Wanted, published, uuid};
 use crate::cluster_access::rebuild::redesign;
 use crate::loader::{Candidate, Route, Session, Target, distributed_over};
 use k8s_openapi::jiff::Timestamp;
-use publication_protocol::identity::{CANDIDATE_INFIX, Names};
-use publication_protocol::quoting::identifier;
+use publication_protocol::sql::quoting::identifier;
+use publication_protocol::types::identity::{CANDIDATE_INFIX, Names};
 use serde_json::{Value, json};
 
 /// Creates the candidate and then the object. It leaves neither if it fails, or if the table has this definition already.

@@ -16,17 +16,19 @@ use crate::environment::{System, now};
 use crate::presentation::text::screen;
 use k8s_openapi::api::core::v1::Namespace;
 use kube::{Api, ResourceExt};
-use publication_protocol::adjudicate::SlotName;
 use publication_protocol::driver::End;
+use publication_protocol::driver::ports::Owners;
+use publication_protocol::driver::publisher::Ports;
+use publication_protocol::driver::rebuild::port::RebuildPort;
+use publication_protocol::driver::rebuild::{Memory, Report, Wish, pass};
 use publication_protocol::driver::upkeep::{self, Remembered, Upkeep};
-use publication_protocol::finding::Finding;
-use publication_protocol::identity::{CANDIDATE_INFIX, Names, RootId};
-use publication_protocol::ports::Owners;
-use publication_protocol::publisher::Ports;
+use publication_protocol::driver::verdict::SlotName;
+use publication_protocol::observation::rebuild::SnapshotRequest;
 use publication_protocol::record::Owner;
-use publication_protocol::unstable::rebuild::{
-    Ending, Mark, Memory, Rebuild, RebuildPort, Report, SnapshotRequest, Stage, Wish, pass, rebuild_key,
-};
+use publication_protocol::record::rebuild::{Ending, Rebuild, Stage, rebuild_key};
+use publication_protocol::sql::marks::Mark;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::identity::{CANDIDATE_INFIX, Names, RootId};
 use serde_json::json;
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -9,7 +9,7 @@ use crate::cluster_access::rebuild::variant;
 use clap::Arg;
 use clap::builder::Resettable;
 use kube::ResourceExt;
-use publication_protocol::unstable::rebuild::Variant;
+use publication_protocol::record::rebuild::Variant;
 use std::process::ExitCode;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

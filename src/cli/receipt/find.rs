@@ -8,8 +8,8 @@ use crate::receipts::{label, name, publication_annotation, receipt_in};
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt};
-use publication_protocol::canonical::Digest;
 use publication_protocol::receipt::{ExtendedDocument, SetReceipt};
+use publication_protocol::types::canonical::Digest;
 
 pub(super) enum Receipt {
     Publication(Box<ExtendedDocument>),

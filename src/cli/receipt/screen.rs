@@ -3,9 +3,10 @@
 use super::report::{Report, Verdict};
 use crate::presentation::text::{columns, wrapped};
 use k8s_openapi::jiff::Timestamp;
-use publication_protocol::inventory::Inventory;
-use publication_protocol::phase::Phase;
-use publication_protocol::receipt::{Account, Document, Identity, Look, Observed, Sent};
+use publication_protocol::observation::inventory::Inventory;
+use publication_protocol::receipt::{Document, Identity, Look, Observed};
+use publication_protocol::record::account::{Account, Sent};
+use publication_protocol::types::phase::Phase;
 
 const WIDTH: usize = 110;
 

@@ -13,9 +13,8 @@ use crate::cluster_access::repair::repair_status;
 use crate::presentation::text::causes;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::{Api, ResourceExt};
-use publication_protocol::phase::Phase;
-use publication_protocol::record::{Ending, Slot};
-use publication_protocol::repair::Direction;
+use publication_protocol::record::{Direction, Ending, Slot};
+use publication_protocol::types::phase::Phase;
 use std::time::{Duration, Instant};
 
 const POLL: Duration = Duration::from_millis(500);

@@ -4,9 +4,9 @@ use crate::cli::failure::Failure;
 use crate::cli::inspect::{report::Report, screen};
 use crate::clickhouse::sql;
 use crate::presentation::text::wrapped;
-use publication_protocol::finding::Finding;
-use publication_protocol::record::{Ending, Extension, Record};
-use publication_protocol::repair::{Direction, Plan};
+use publication_protocol::record::{Direction, Ending, Extension, Record};
+use publication_protocol::types::finding::Finding;
+use publication_protocol::verdict::repair::Plan;
 use serde::Serialize;
 
 const WIDTH: usize = 110;

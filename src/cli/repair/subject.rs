@@ -9,11 +9,11 @@ use crate::cli::inspect::Cluster;
 use crate::cli::named::{self, Named};
 use crate::cli::target::{Table, qualified, split};
 use kube::{Client, ResourceExt};
-use publication_protocol::adjudicate::SlotName;
-use publication_protocol::code::ErrorCode;
-use publication_protocol::finding::Finding;
+use publication_protocol::driver::verdict::SlotName;
 use publication_protocol::record::{Extension, Record};
-use publication_protocol::rule::Rule;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::rule::Rule;
 use publication_protocol::verdict::Afresh;
 
 pub(super) struct Subject {

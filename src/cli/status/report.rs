@@ -15,7 +15,7 @@ use futures::StreamExt;
 use kube::runtime::WatchStreamExt;
 use kube::runtime::watcher::watch_object;
 use kube::{Api, Client, ResourceExt};
-use publication_protocol::code::ErrorCode;
+use publication_protocol::types::code::ErrorCode;
 use serde::Serialize;
 use serde_json::Value;
 

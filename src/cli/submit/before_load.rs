@@ -15,9 +15,9 @@ use crate::planner::report::Verdict;
 use crate::planner::{Answer, ReportedFinding};
 use crate::presentation::note::Level;
 use crate::presentation::pages;
-use publication_protocol::code::ErrorCode;
-use publication_protocol::rule::Rule;
-use publication_protocol::unstable::FindingCause;
+use publication_protocol::types::cause::FindingCause;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::rule::Rule;
 use serde_json::Value;
 use std::time::{Duration, Instant};
 

@@ -18,7 +18,7 @@ use super::failure::{Failure, Stop};
 use super::output::{Format, note};
 use crate::api::{self, ChangeStatus, ClusterPublication, Outcome};
 use kube::ResourceExt;
-use publication_protocol::canonical::Canonical;
+use publication_protocol::types::canonical::Canonical;
 use serde_json::{Value, json};
 use std::marker::PhantomData;
 use std::ops::Deref;

@@ -4,11 +4,11 @@ use crate::clickhouse::sql::activity as sql;
 use crate::clickhouse::stack::Stack;
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
-use publication_protocol::activity::{
+use publication_protocol::admission::activity::{
     ActivityAnswer, DDL_SETTINGS, Forwarder, MemberActivity, QueuedInsert, RunningQuery,
 };
-use publication_protocol::ports::ReadFailure;
-use publication_protocol::sqltext::TableName;
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::sql::parse::TableName;
 
 /// Database and table.
 type Name = (String, String);

@@ -7,15 +7,16 @@ use crate::clickhouse::transport::connection::Connection;
 use crate::clickhouse::transport::{Answer, Endpoint};
 use crate::clickhouse::{catalog::preflight::definition, sql::aftermath as sql};
 use futures::future::join_all;
-use publication_protocol::code::ErrorCode;
-use publication_protocol::finding::Finding;
-use publication_protocol::ports::ReadFailure;
-use publication_protocol::preflight::ConfiguredDictionary;
-use publication_protocol::quoting::identifier;
-use publication_protocol::rule::Rule;
-use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::server_error::ACCESS_DENIED;
-use publication_protocol::unstable::{RetainedSize, RetainedSizes, readers_of};
+use publication_protocol::admission::preflight::ConfiguredDictionary;
+use publication_protocol::admission::preflight::aftermath::readers_of;
+use publication_protocol::admission::preflight::drop_limit::{RetainedSize, RetainedSizes};
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::sql::parse::TableName;
+use publication_protocol::sql::quoting::identifier;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::rule::Rule;
+use publication_protocol::types::server_error::ACCESS_DENIED;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -148,7 +149,7 @@ async fn policies(
     Ok(rows.into_iter().filter(|row| row.to_all != 0 || !row.listed.is_empty()).map(text).collect())
 }
 
-/// [`publication_protocol::ports::Catalog::retained_sizes`]
+/// [`publication_protocol::driver::ports::Catalog::retained_sizes`]
 pub(super) async fn retained_sizes(connection: &Connection, database: &str, target: &str) -> RetainedSizes {
     let (read, endpoints) = (sql::retained_sizes(database, target).here(), connection.endpoints());
     let found =

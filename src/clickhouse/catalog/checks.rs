@@ -10,8 +10,8 @@ use publication_protocol::admission::checks::{
     Column, ContentAnswer, ContentAsk, Job, Measurement, MemberContent, Query, Reading, Scan, TableContent,
     Unmeasured,
 };
-use publication_protocol::identity::ServerUuid;
-use publication_protocol::ports::ReadFailure;
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::types::identity::ServerUuid;
 
 rows! {
     /// [`sql::checks::content`]

@@ -12,10 +12,11 @@ use crate::clickhouse::transport::ask::From;
 use crate::clickhouse::transport::connection::Connection;
 use futures::future::join_all;
 use futures::join;
-use publication_protocol::identity::ServerUuid;
-use publication_protocol::ports::ReadFailure;
-use publication_protocol::preflight::{Backlog, FailedRead, Grant};
-use publication_protocol::sqltext::TableName;
+use publication_protocol::admission::preflight::{FailedRead, Grant};
+use publication_protocol::observation::backlog::Backlog;
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::sql::parse::TableName;
+use publication_protocol::types::identity::ServerUuid;
 use std::collections::BTreeMap;
 
 /// What was read.

@@ -6,9 +6,9 @@ use crate::clickhouse::sql;
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
 use clickhouse::Row;
-use publication_protocol::generation::{Replication, TableRow, identify};
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::generation::{Replication, TableRow, identify};
 use publication_protocol::placement::{CopiesAnswer, CopiesAsk, Found, MemberCopies, Part};
-use publication_protocol::ports::ReadFailure;
 use serde::Deserialize;
 
 /// Name, UUID, engine, `engine_full`, definition and keys.

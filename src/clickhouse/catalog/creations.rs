@@ -3,7 +3,8 @@
 use crate::clickhouse::rows::rows;
 use crate::clickhouse::sql::creations::{creations, last_writes};
 use crate::clickhouse::transport::connection::Connection;
-use publication_protocol::unstable::{Creation, Creations, LastWrite};
+use publication_protocol::admission::age::{Creation, Creations};
+use publication_protocol::admission::writes::LastWrite;
 
 rows! {
     /// [`creations`]

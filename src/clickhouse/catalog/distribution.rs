@@ -9,8 +9,8 @@ use futures::future::join_all;
 use publication_protocol::admission::distribution::{
     Layout, LayoutAnswer, LayoutAsk, Scan, ScanAnswer, Scanned,
 };
-use publication_protocol::identity::ServerUuid;
-use publication_protocol::ports::ReadFailure;
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::types::identity::ServerUuid;
 use serde::Deserialize;
 
 /// [`sql::layout`]

@@ -5,10 +5,10 @@ use crate::clickhouse::sql::{Sql, leftovers as sql};
 use crate::clickhouse::transport::connection::Connection;
 use clickhouse::{RowOwned, RowRead};
 use futures::future::try_join_all;
-use publication_protocol::admission::read_failure;
-use publication_protocol::finding::Finding;
-use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::Leftover;
+use publication_protocol::admission::leftover::Leftover;
+use publication_protocol::observation::unread::read_failure;
+use publication_protocol::sql::parse::TableName;
+use publication_protocol::types::finding::Finding;
 use std::collections::{BTreeMap, BTreeSet};
 
 rows! {

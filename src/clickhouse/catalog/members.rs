@@ -8,17 +8,18 @@ use crate::clickhouse::sql;
 use crate::clickhouse::stack::Stack;
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
-use publication_protocol::generation::{Replication, TableFact, TableRow, identify};
-use publication_protocol::identity::ServerUuid;
-use publication_protocol::inventory::ClusterRow;
-use publication_protocol::ports::{Health, MemberAnswer, MembersAsk, ReadFailure};
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::generation::{Replication, TableFact, TableRow, identify};
+use publication_protocol::observation::inventory::ClusterRow;
+use publication_protocol::observation::members::{Health, MemberAnswer, MembersAsk};
+use publication_protocol::types::identity::ServerUuid;
 use std::collections::BTreeMap;
 
 /// How much of a member is read.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Depth {
     Whole,
-    /// [`publication_protocol::ports::Catalog::states`]
+    /// [`publication_protocol::driver::ports::Catalog::states`]
     States,
 }
 

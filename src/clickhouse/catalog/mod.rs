@@ -27,22 +27,24 @@ use super::transport::connection::Connection;
 use crate::clickhouse::transport::ask::From;
 use futures::future::{join_all, try_join_all};
 use members::{Depth, answers};
-use publication_protocol::activity::ActivityAnswer;
+use publication_protocol::admission::activity::ActivityAnswer;
+use publication_protocol::admission::age::Creations;
 use publication_protocol::admission::checks::{ContentAnswer, ContentAsk};
 use publication_protocol::admission::distribution::{LayoutAnswer, LayoutAsk, Scan, ScanAnswer};
-use publication_protocol::admission::partitions::{PartitionAnswer, PartitionAsk};
+use publication_protocol::admission::preflight::drop_limit::RetainedSizes;
+use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::authority::local::{LocalOutcome, SyncAsk};
-use publication_protocol::database::{DatabaseAnswer, DatabaseAsk};
-use publication_protocol::generation::TableFact;
-use publication_protocol::identity::ServerUuid;
+use publication_protocol::authority::read::AuthorityRead;
+use publication_protocol::driver::ports::Catalog;
+use publication_protocol::observation::database::{DatabaseAnswer, DatabaseAsk};
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::generation::TableFact;
+use publication_protocol::observation::members::{MemberAnswer, MembersAnswer, MembersAsk, Scope};
+use publication_protocol::observation::partitions::{PartitionAnswer, PartitionAsk};
+use publication_protocol::observation::rebuild::{SnapshotRequest, TableSnapshot};
 use publication_protocol::placement::{CopiesAnswer, CopiesAsk};
-use publication_protocol::ports::{
-    AuthorityRead, Catalog, MemberAnswer, MembersAnswer, MembersAsk, ReadFailure, Scope,
-};
-use publication_protocol::preflight::{PreflightAnswer, PreflightAsk};
-use publication_protocol::unstable::rebuild::Mark;
-use publication_protocol::unstable::rebuild::{SnapshotRequest, TableSnapshot};
-use publication_protocol::unstable::{Creations, RetainedSizes};
+use publication_protocol::sql::marks::Mark;
+use publication_protocol::types::identity::ServerUuid;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

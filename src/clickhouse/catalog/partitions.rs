@@ -5,13 +5,13 @@ use crate::clickhouse::rows::rows;
 use crate::clickhouse::sql::partitions as sql;
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
-use publication_protocol::admission::partitions::{
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::partitions::{
     MemberPartitions, PartedTable, PartitionAnswer, PartitionAsk, Parts, TableLog,
 };
-use publication_protocol::identity::ServerUuid;
-use publication_protocol::ports::ReadFailure;
-use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::Engine;
+use publication_protocol::sql::engine::Engine;
+use publication_protocol::sql::parse::TableName;
+use publication_protocol::types::identity::ServerUuid;
 use std::collections::BTreeSet;
 
 /// Name, engine, `engine_full`, storage policy, three keys, and the definition with the sampling key.

@@ -6,8 +6,8 @@
 use crate::clickhouse::sql::rebuild::READ_OF_PARTS;
 use crate::clickhouse::stack::LargeRead;
 use parking_lot::Mutex;
-use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::rebuild::{Part, PartFacts};
+use publication_protocol::observation::parts::{Part, PartFacts};
+use publication_protocol::sql::parse::TableName;
 use std::collections::{BTreeMap, HashSet};
 use std::sync::{Arc, LazyLock};
 

@@ -5,12 +5,12 @@ use crate::clickhouse::rows::Read;
 use crate::clickhouse::sql;
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
-use publication_protocol::facade::FACADE_TABLE;
-use publication_protocol::identity::RETIRED_INFIX;
-use publication_protocol::ports::ReadFailure;
-use publication_protocol::preflight::{Grant, PreflightAsk};
-use publication_protocol::quoting::identifier;
-use publication_protocol::sqltext::{Token, fingerprint, tokenize};
+use publication_protocol::admission::preflight::{Grant, PreflightAsk};
+use publication_protocol::authority::control_table::FACADE_TABLE;
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::sql::parse::{Token, fingerprint, tokenize};
+use publication_protocol::sql::quoting::identifier;
+use publication_protocol::types::identity::RETIRED_INFIX;
 use std::collections::BTreeSet;
 
 impl Read for String {

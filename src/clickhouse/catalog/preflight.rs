@@ -13,16 +13,16 @@ use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
 use futures::future::join_all;
 use futures::join;
-use publication_protocol::facade::FACADE_TABLE;
-use publication_protocol::ports::{ReadFailure, Silence};
-use publication_protocol::preflight::rights::Right;
-use publication_protocol::preflight::{
+use publication_protocol::admission::preflight::hidden::FILTERED_SYSTEM_TABLE;
+use publication_protocol::admission::preflight::rights::Right;
+use publication_protocol::admission::preflight::{
     ConfiguredDictionary, Definition, FailedRead, Grant, Limits, MemberFacts, Policy, PreflightAnswer,
     PreflightAsk, ReplicaSet, TableUse,
 };
-use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::FILTERED_SYSTEM_TABLE;
-use publication_protocol::unstable::server_error::{TIMEOUT_EXCEEDED, TOO_MANY_SIMULTANEOUS_QUERIES};
+use publication_protocol::authority::control_table::FACADE_TABLE;
+use publication_protocol::observation::failure::{ReadFailure, Silence};
+use publication_protocol::sql::parse::TableName;
+use publication_protocol::types::server_error::{TIMEOUT_EXCEEDED, TOO_MANY_SIMULTANEOUS_QUERIES};
 
 /// What reads take: the catalogs; beside that, some have a right of their own.
 pub(in crate::clickhouse) const SELECT_SYSTEM: &[Right] = &[Right::ReadSystem];
@@ -34,7 +34,7 @@ const SHOW_DICTIONARIES: &[Right] = &[Right::ShowDictionaries];
 const DROP_BYTES_MAX_DEFAULT: u64 = 50_000_000_000;
 
 impl MemberCatalog {
-    /// [`publication_protocol::ports::Catalog::preflight`].
+    /// [`publication_protocol::driver::ports::Catalog::preflight`].
     pub(in crate::clickhouse) async fn read_preflight(&self, ask: &PreflightAsk) -> PreflightAnswer {
         let connection = self.connection();
         let looks = join_all(connection.endpoints().iter().map(|endpoint| one(connection, endpoint, ask)));

@@ -7,9 +7,9 @@ use crate::clickhouse::transport::ask::From;
 use crate::clickhouse::transport::connection::Connection;
 use futures::future::join_all;
 use futures::try_join;
-use publication_protocol::identity::ServerUuid;
-use publication_protocol::inventory::ClusterRow;
-use publication_protocol::ports::ReadFailure;
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::inventory::ClusterRow;
+use publication_protocol::types::identity::ServerUuid;
 
 pub use crate::clickhouse::facade::Facade;
 

@@ -4,7 +4,7 @@ use crate::clickhouse::rows::RunningRow;
 use crate::clickhouse::sql;
 use crate::clickhouse::transport::connection::Connection;
 use futures::future::try_join_all;
-use publication_protocol::ports::Processes;
+use publication_protocol::driver::ports::Processes;
 use std::sync::Arc;
 
 /// The members' process lists behind a connection.

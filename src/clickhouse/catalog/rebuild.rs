@@ -5,9 +5,9 @@ use crate::clickhouse::sql::rebuild as sql;
 use crate::clickhouse::stack::Stack;
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
-use publication_protocol::ports::{ReadFailure, Silence};
-use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::rebuild::{Server, SnapshotRequest, Table, TableSnapshot};
+use publication_protocol::observation::failure::{ReadFailure, Silence};
+use publication_protocol::observation::rebuild::{Server, SnapshotRequest, Table, TableSnapshot};
+use publication_protocol::sql::parse::TableName;
 use std::time::Duration;
 
 const HURRIED: Duration = Duration::from_secs(3);

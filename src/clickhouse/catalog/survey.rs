@@ -5,8 +5,8 @@ use crate::clickhouse::rows::{ClusterViewRow, KnownClusterRow, NameRow, SettingR
 use crate::clickhouse::sql::{Inner, Sql, cluster_rows, show_grants, survey};
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
-use publication_protocol::inventory::ClusterRow;
-use publication_protocol::ports::ReadFailure;
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::inventory::ClusterRow;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Settings that name an HTTP port: the usual one, and the official operator's composable protocol.

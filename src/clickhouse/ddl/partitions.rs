@@ -4,9 +4,9 @@ use crate::clickhouse::rows::rows;
 use crate::clickhouse::sql::{Sql, partitions as sql};
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
-use publication_protocol::authority::local::Local;
-use publication_protocol::ports::ReadFailure;
-use publication_protocol::sqltext::TableName;
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::sql::local::Local;
+use publication_protocol::sql::parse::TableName;
 
 /// Without it, newer servers stop a statement at the first partition that the source lacks.
 const EMPTY_SOURCE: &str = "allow_replace_partition_from_empty_source";

@@ -7,9 +7,9 @@ use crate::clickhouse::transport::permit::{Held, PermitGate};
 use crate::clickhouse::transport::wire::Gate;
 use crate::clickhouse::transport::{Answer, Endpoint, OneShot, settings};
 use publication_protocol::authority::DispatchPermit;
-use publication_protocol::identity::{CorrelationToken, RootId, ServerUuid};
-use publication_protocol::ports::SendOutcome;
-use publication_protocol::refusal::{ErrorResponse, Refusal};
+use publication_protocol::authority::refusal::{ErrorResponse, Refusal};
+use publication_protocol::driver::ports::SendOutcome;
+use publication_protocol::types::identity::{CorrelationToken, RootId, ServerUuid};
 use std::sync::Arc;
 
 /// What became of a statement that needs no permit.

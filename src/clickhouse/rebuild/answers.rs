@@ -2,7 +2,7 @@
 
 use crate::clickhouse::rows::Read;
 use clickhouse::Row;
-use publication_protocol::unstable::rebuild::{Reading, Tally};
+use publication_protocol::driver::rebuild::port::{Reading, Tally};
 use serde::Deserialize;
 
 #[derive(Row, Deserialize)]

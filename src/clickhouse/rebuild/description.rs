@@ -1,11 +1,14 @@
 //! Y-1, Y-2: sorts out what one server says about the columns and keys of a rebuild's tables, and about its limits.
 
 use crate::clickhouse::stack::Stack;
-use publication_protocol::ports::ReadFailure;
-use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::rebuild::{
-    Allowance, Both, Column, Description, Profile, Structure, Tally,
-};
+use publication_protocol::driver::rebuild::port::{Description, Tally};
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::rebuild::Both;
+use publication_protocol::rebuild::column::Column;
+use publication_protocol::rebuild::side::Structure;
+use publication_protocol::rebuild::threads::Allowance;
+use publication_protocol::rebuild::writers::Profile;
+use publication_protocol::sql::parse::TableName;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Leaves the row policies in the stack.

@@ -21,21 +21,34 @@ use super::transport::connection::Connection;
 use super::workload;
 use crate::environment::{System, now};
 use futures::future::{join_all, try_join_all};
-use publication_protocol::activity::RunningQuery;
-use publication_protocol::admission::read_failure;
+use publication_protocol::admission::activity::RunningQuery;
 use publication_protocol::authority::Now;
 use publication_protocol::authority::local::LocalOutcome;
-use publication_protocol::finding::Finding;
-use publication_protocol::identity::{Names, Random, ServerUuid};
-use publication_protocol::ports::{Catalog, ControlTable, Ddl, Environment, ReadFailure};
-use publication_protocol::record::VersionedRow;
-use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::rebuild::{
-    Background, Clue, Column, Comparison, Description, Dictionary, Effort, Ends, Logged, Method, Mutation,
-    Order, Part, Past, Question, Reading, RebuildPort, Refresh, Scan, Scheduler, Seen, Storage, Table, Tally,
-    Traffic, View, Writer, Writes,
+use publication_protocol::driver::ports::{Catalog, ControlTable, Ddl, Environment};
+use publication_protocol::driver::rebuild::View;
+use publication_protocol::driver::rebuild::port::{
+    Background, Comparison, Description, Dictionary, Effort, Logged, Order, Question, Reading, RebuildPort,
+    Tally, Writes,
 };
-use publication_protocol::unstable::server_error::QueryError;
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::mutation::Mutation;
+use publication_protocol::observation::parts::{Ends, Part};
+use publication_protocol::observation::rebuild::Table;
+use publication_protocol::observation::unread::read_failure;
+use publication_protocol::rebuild::backfill::losses::Past;
+use publication_protocol::rebuild::column::Column;
+use publication_protocol::rebuild::identity::Scan;
+use publication_protocol::rebuild::method::Method;
+use publication_protocol::rebuild::query_log::{Seen, Writer};
+use publication_protocol::rebuild::redesign::clue::Clue;
+use publication_protocol::rebuild::refresh::Refresh;
+use publication_protocol::rebuild::storage::Storage;
+use publication_protocol::rebuild::workload::{Scheduler, Traffic};
+use publication_protocol::record::VersionedRow;
+use publication_protocol::sql::parse::TableName;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::identity::{Names, Random, ServerUuid};
+use publication_protocol::types::server_error::QueryError;
 use rebuilder::Rebuilder;
 use sender::Sender;
 use std::collections::{BTreeMap, BTreeSet};

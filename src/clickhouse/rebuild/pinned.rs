@@ -2,8 +2,10 @@
 
 use crate::clickhouse::ddl::partitions::FLATTEN;
 use crate::clickhouse::transport::heartbeat;
-use publication_protocol::identity::ServerUuid;
-use publication_protocol::unstable::rebuild::{Chunk, Effort, Method, NewTable};
+use publication_protocol::driver::rebuild::port::{Effort, NewTable};
+use publication_protocol::rebuild::chunk::Chunk;
+use publication_protocol::rebuild::method::Method;
+use publication_protocol::types::identity::ServerUuid;
 
 type Settings = Vec<(&'static str, String)>;
 

@@ -10,13 +10,17 @@ use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
 use crate::clickhouse::transport::long::QueryLimits;
 use clickhouse::{RowOwned, RowRead};
-use publication_protocol::identity::{Names, ServerUuid};
-use publication_protocol::ports::{ReadFailure, Silence};
-use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::rebuild::{
-    Allowance, Both, Column, Comparison, Description, Effort, Method, QUERY_PREFIX, Question, Reading, Tally,
+use publication_protocol::driver::rebuild::port::{
+    Comparison, Description, Effort, QUERY_PREFIX, Question, Reading, Tally,
 };
-use publication_protocol::unstable::server_error::*;
+use publication_protocol::observation::failure::{ReadFailure, Silence};
+use publication_protocol::observation::rebuild::Both;
+use publication_protocol::rebuild::column::Column;
+use publication_protocol::rebuild::method::Method;
+use publication_protocol::rebuild::threads::Allowance;
+use publication_protocol::sql::parse::TableName;
+use publication_protocol::types::identity::{Names, ServerUuid};
+use publication_protocol::types::server_error::*;
 use std::collections::BTreeSet;
 use std::time::Duration;
 

@@ -11,10 +11,10 @@ use crate::clickhouse::transport::settings;
 use crate::environment::now;
 use futures::future::join_all;
 use publication_protocol::authority::local::LocalOutcome;
-use publication_protocol::identity::ServerUuid;
-use publication_protocol::ports::ReadFailure;
-use publication_protocol::unstable::rebuild::{Change, NewTable, Order, Statement};
-use publication_protocol::unstable::server_error::*;
+use publication_protocol::driver::rebuild::port::{Change, NewTable, Order, Statement};
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::types::identity::ServerUuid;
+use publication_protocol::types::server_error::*;
 use std::time::Duration;
 
 /// An ALTER that waits for a lock holds up a pause.

@@ -4,9 +4,10 @@ use crate::clickhouse::sql::rebuild::storage as sql;
 use crate::clickhouse::stack::Stack;
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
-use publication_protocol::identity::{Names, ServerUuid};
-use publication_protocol::ports::ReadFailure;
-use publication_protocol::unstable::rebuild::{Both, Storage, Volume};
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::rebuild::Both;
+use publication_protocol::rebuild::storage::{Storage, Volume};
+use publication_protocol::types::identity::{Names, ServerUuid};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 

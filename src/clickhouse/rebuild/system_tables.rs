@@ -6,10 +6,10 @@ use crate::clickhouse::stack::Stack;
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
 use futures::future::try_join_all;
-use publication_protocol::admission::read_failure;
-use publication_protocol::finding::Finding;
-use publication_protocol::identity::ServerUuid;
-use publication_protocol::ports::ReadFailure;
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::unread::read_failure;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::identity::ServerUuid;
 use serde::de::DeserializeOwned;
 use std::sync::Arc;
 

@@ -3,7 +3,7 @@
 //! These reads cover every user's work, so each text is made valid UTF-8: a stranger's query id must not fail an admission.
 
 use super::{Inner, OWN_DATABASES, has_engine, literal};
-use publication_protocol::activity::DDL_SETTINGS;
+use publication_protocol::admission::activity::DDL_SETTINGS;
 
 /// A call of `remote`, `cluster` or one of their variants, up to its closing bracket.
 const REMOTE_CALL: &str = r"((?:remote|cluster)\w*\s*\((?:[^()]|\([^()]*\))*)";

@@ -1,8 +1,8 @@
 //! SQL of N-9 and of G-3's limits: what is read and sent after a publication.
 
 use super::{Inner, OWN_DATABASES, SERVER, Sql, literal, table};
-use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::rebuild::Mark;
+use publication_protocol::sql::marks::Mark;
+use publication_protocol::sql::parse::TableName;
 
 /// The dictionaries that hold rows, or are getting them. The others read their source when they are first used.
 pub(in crate::clickhouse) fn loaded_dictionaries() -> Inner {

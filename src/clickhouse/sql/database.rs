@@ -3,7 +3,7 @@
 //! `system.zookeeper` lists the children of each `path`, and gives no rows for a path that does not exist.
 
 use super::{Inner, SERVER, literal, literals};
-use publication_protocol::identity::{CorrelationToken, TOKEN_PREFIX};
+use publication_protocol::types::identity::{CorrelationToken, TOKEN_PREFIX};
 
 /// Exactly one row, with empty texts if there is no such database.
 pub(in crate::clickhouse) fn definition(database: &str) -> Inner {

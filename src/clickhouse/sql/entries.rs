@@ -1,7 +1,7 @@
 //! SQL of the queue of distributed statements (D-3, B-6).
 
 use super::{SERVER, Sql, literal, literals};
-use publication_protocol::identity::{Action, CorrelationToken, TOKEN_PREFIX};
+use publication_protocol::types::identity::{Action, CorrelationToken, TOKEN_PREFIX};
 
 /// D-3, from one scan, behind a row that says who answers. A text that the server cannot parse has no cluster (K12): an
 /// entry of ours that is there must not pass for one that is not.

@@ -3,7 +3,7 @@
 //! Other people's statements and the hosts' error messages never leave the server.
 
 use super::{SERVER, Sql, literal, literals};
-use publication_protocol::identity::TOKEN_PREFIX;
+use publication_protocol::types::identity::TOKEN_PREFIX;
 use std::ops::Range;
 
 /// Where the server's queue may be: its own setting, which only newer versions show, and the Altinity operator's path.

@@ -2,8 +2,8 @@
 
 use super::requests::OPEN;
 use super::{Inner, OWN_DATABASES, SERVER, Sql, literal, table};
-use publication_protocol::identity::{CANDIDATE_INFIX, PARTITION_INFIX, RETIRED_INFIX};
-use publication_protocol::sqltext::TableName;
+use publication_protocol::sql::parse::TableName;
+use publication_protocol::types::identity::{CANDIDATE_INFIX, PARTITION_INFIX, RETIRED_INFIX};
 
 /// The MergeTree tables whose names may be those of candidates. A time that the server does not know counts as now.
 pub(in crate::clickhouse) fn tables(database: &str) -> Inner {

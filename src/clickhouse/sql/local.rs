@@ -1,8 +1,8 @@
 //! Statements for one server.
 
 use super::{Sql, literal, table};
-use publication_protocol::authority::local::Local;
-use publication_protocol::sqltext::TableName;
+use publication_protocol::sql::local::Local;
+use publication_protocol::sql::parse::TableName;
 
 /// None for a statement that this operator cannot render.
 pub(crate) fn statement(statement: &Local) -> Option<Sql> {

@@ -5,11 +5,11 @@
 //! member's own.
 
 use publication_protocol::authority::Mutation;
-use publication_protocol::database::LAZY_TABLES;
-use publication_protocol::facade::{BINDING_KEY, FACADE_TABLE};
-use publication_protocol::identity::{REPAIR_INFIX, RETIRED_INFIX, RootId};
-use publication_protocol::quoting::{identifier, literal};
-use publication_protocol::sqltext::{Ddl, Statement, TableName};
+use publication_protocol::authority::control_table::{BINDING_KEY, FACADE_TABLE};
+use publication_protocol::observation::database::LAZY_TABLES;
+use publication_protocol::sql::parse::{Ddl, Statement, TableName};
+use publication_protocol::sql::quoting::{identifier, literal};
+use publication_protocol::types::identity::{REPAIR_INFIX, RETIRED_INFIX, RootId};
 use std::collections::BTreeSet;
 use std::fmt;
 

@@ -1,9 +1,10 @@
 //! T: the parts of the target, the source and the twin, and the target's replication log.
 
 use super::{SERVER, Sql, literal, literals, table};
-use publication_protocol::admission::partitions::{PARTITIONS_MAX, PartitionAsk};
-use publication_protocol::quoting::identifier;
-use publication_protocol::sqltext::TableName;
+use publication_protocol::admission::partitions::PARTITIONS_MAX;
+use publication_protocol::observation::partitions::PartitionAsk;
+use publication_protocol::sql::parse::TableName;
+use publication_protocol::sql::quoting::identifier;
 
 /// Of `system.columns`: the column can be read, and its type names no time zone.
 const ZONELESS: &str = r"default_kind != 'EPHEMERAL' AND match(type, '^((Nullable|LowCardinality)\\()*DateTime(64\\(\\d+\\))?\\)*$')";

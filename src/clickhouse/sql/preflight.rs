@@ -1,7 +1,7 @@
 //! SQL of preflight (see [`crate::clickhouse::catalog::preflight`]): catalogs of one server, asked at its own endpoint.
 
 use super::{Inner, OWN_DATABASES, SERVER, Sql, has_engine, literal, literals};
-use publication_protocol::facade::FACADE_TABLE;
+use publication_protocol::authority::control_table::FACADE_TABLE;
 use std::collections::BTreeSet;
 
 /// The server's own views are in these databases, and read only system tables.

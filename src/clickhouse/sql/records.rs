@@ -1,9 +1,9 @@
 //! reads over all records of a control table, and over many published targets.
 
 use super::{Inner, SERVER, facade, literals};
-use publication_protocol::facade::BINDING_KEY;
-use publication_protocol::phase::Phase;
-use publication_protocol::unstable::MEMBERSHIP_KEY;
+use publication_protocol::authority::control_table::BINDING_KEY;
+use publication_protocol::types::phase::Phase;
+use publication_protocol::verdict::follow::MEMBERSHIP_KEY;
 use std::collections::BTreeSet;
 
 /// Every record's key and version, and whether it may have work for the upkeep. No payload is sent.

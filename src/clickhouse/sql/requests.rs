@@ -2,8 +2,8 @@
 
 use super::{Sql, table};
 use clickhouse::Row;
-use publication_protocol::quoting::literal;
-use publication_protocol::sqltext::TableName;
+use publication_protocol::sql::parse::TableName;
+use publication_protocol::sql::quoting::literal;
 use serde::Deserialize;
 
 /// The Keeper path of every request table begins with this.

@@ -3,8 +3,8 @@
 
 use super::{FACADE_DEFINITION, SERVER, Sql, literal, mutation_of, on_cluster, statement, table};
 use publication_protocol::authority::Mutation;
-use publication_protocol::identity::Random;
-use publication_protocol::sqltext::{Ddl, Statement, TableName};
+use publication_protocol::sql::parse::{Ddl, Statement, TableName};
+use publication_protocol::types::identity::Random;
 
 /// The tables of one self-test, under names that were never used.
 #[derive(Debug, Clone, PartialEq, Eq)]

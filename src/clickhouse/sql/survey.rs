@@ -1,7 +1,7 @@
 //! What `init` and `doctor` read about how a server was set up.
 
 use super::{Inner, OWN_DATABASES, SERVER};
-use publication_protocol::quoting::literal;
+use publication_protocol::sql::quoting::literal;
 
 /// The rows of every cluster.
 pub(crate) fn clusters() -> Inner {

@@ -3,10 +3,10 @@
 use super::*;
 use proptest::prelude::*;
 use publication_protocol::authority::Predicate;
-use publication_protocol::canonical::Digest;
-use publication_protocol::identity::{Action, CorrelationToken, Random};
 use publication_protocol::record::RawRow;
-use publication_protocol::sqltext::{Token, parse_statement, tokenize};
+use publication_protocol::sql::parse::{Token, parse_statement, tokenize};
+use publication_protocol::types::canonical::Digest;
+use publication_protocol::types::identity::{Action, CorrelationToken, Random};
 
 const CLUSTERS: [&str; 2] = ["main", "ch-cluster"];
 const DATABASES: [&str; 2] = ["shop", "my-db"];

@@ -5,8 +5,8 @@ use crate::clickhouse::sql::{Inner, Sql};
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
 use clickhouse::{RowOwned, RowRead};
-use publication_protocol::identity::ServerUuid;
-use publication_protocol::ports::ReadFailure;
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::types::identity::ServerUuid;
 
 /// Where to ask.
 #[derive(Clone, Copy)]

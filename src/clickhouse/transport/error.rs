@@ -1,9 +1,9 @@
 //! Server errors as codes. Texts are read once, here, and dropped: they may quote names, values and SQL.
 
+use publication_protocol::authority::refusal::ErrorResponse;
 use publication_protocol::authority::{Mutation, MutationOutcome};
-use publication_protocol::ports::{ReadFailure, Silence};
-use publication_protocol::refusal::ErrorResponse;
-use publication_protocol::unstable::server_error::*;
+use publication_protocol::observation::failure::{ReadFailure, Silence};
+use publication_protocol::types::server_error::*;
 
 /// What error 999 says of a strict write: conflicts and hardware errors share that code (C-5).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]

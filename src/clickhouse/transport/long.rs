@@ -6,7 +6,7 @@ use super::{Endpoint, Transport, all_rows, failure, quietly, settings};
 use crate::clickhouse::rows::Read;
 use crate::clickhouse::sql::Sql;
 use clickhouse::{RowOwned, RowRead};
-use publication_protocol::ports::{ReadFailure, Silence};
+use publication_protocol::observation::failure::{ReadFailure, Silence};
 use std::time::Duration;
 
 /// The server looks at its own time limit only between blocks.

@@ -1,7 +1,7 @@
 //! Keeps reads within a server's limits on concurrent queries, such as `max_concurrent_queries_for_user`.
 
-use publication_protocol::ports::{ReadFailure, Silence};
-use publication_protocol::unstable::server_error::TOO_MANY_SIMULTANEOUS_QUERIES;
+use publication_protocol::observation::failure::{ReadFailure, Silence};
+use publication_protocol::types::server_error::TOO_MANY_SIMULTANEOUS_QUERIES;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;

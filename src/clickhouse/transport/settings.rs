@@ -1,7 +1,7 @@
 //! The settings that bound and disarm each kind of call. All of them exist on every supported server line: an
 //! unknown one would be refused (115).
 
-use publication_protocol::identity::CorrelationToken;
+use publication_protocol::types::identity::CorrelationToken;
 use std::time::Duration;
 
 type Settings = Vec<(&'static str, String)>;
@@ -143,13 +143,13 @@ pub(in crate::clickhouse) fn awaited(wait: Duration) -> Settings {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use publication_protocol::identity::{Action, Random};
+    use publication_protocol::types::identity::{Action, Random};
 
     // proves: B-4
     #[test]
     fn what_a_profile_refuses_of_a_write_is_refused_of_a_read_before() {
         let wait = Duration::from_secs(5);
-        let digest = publication_protocol::canonical::Canonical::new("t").digest();
+        let digest = publication_protocol::types::canonical::Canonical::new("t").digest();
         let token = CorrelationToken::draw(digest, Action::Publish, 0, &Random([1; 32]));
         let reads = read(Duration::from_secs(15), wait);
         let mut writes = [mutation("q".into()), distributed(&token, wait)].concat();

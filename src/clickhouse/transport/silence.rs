@@ -2,7 +2,7 @@
 
 use super::wire::Opening;
 use hyper_util::client::legacy;
-use publication_protocol::ports::Silence;
+use publication_protocol::observation::failure::Silence;
 use std::error::Error;
 use std::io;
 use tokio::time::error::Elapsed;

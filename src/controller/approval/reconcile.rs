@@ -12,7 +12,7 @@ use crate::kubernetes::writes::write_status;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt;
 use kube::runtime::controller::Action;
-use publication_protocol::code::ErrorCode;
+use publication_protocol::types::code::ErrorCode;
 use std::sync::Arc;
 
 /// Reconciles one approval.

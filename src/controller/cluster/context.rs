@@ -8,8 +8,8 @@ use crate::controller::shared::Shared;
 use crate::environment::now;
 use kube::ResourceExt;
 use kube::runtime::reflector::ObjectRef;
-use publication_protocol::canonical::Digest;
 use publication_protocol::driver::bootstrap::Memory;
+use publication_protocol::types::canonical::Digest;
 use std::sync::Arc;
 
 /// What one reconcile of a cluster leaves to the next.

@@ -10,7 +10,7 @@ use crate::environment::now;
 use crate::kubernetes::writes::{Finalizer, has_finalizer, set_finalizer};
 use kube::ResourceExt;
 use kube::runtime::controller::Action;
-use publication_protocol::limits::STALLED_REOBSERVE_MS;
+use publication_protocol::types::limits::STALLED_REOBSERVE_MS;
 
 /// Somebody replaced a ready object and dropped its finalizer, so the object needs a reconcile.
 pub(crate) fn lost_its_finalizer(object: &ExtendedCluster) -> bool {

@@ -13,21 +13,21 @@ use crate::telemetry::metered::{Cas, Metered};
 use kube::runtime::events::{EventType, Recorder, Reporter};
 use kube::runtime::reflector::ObjectRef;
 use kube::{Resource, ResourceExt};
-use publication_protocol::adjudicate::{Outcome, Ports, SlotName};
-use publication_protocol::admission::read_failure;
-use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::bootstrap::Progress;
-use publication_protocol::finding::Finding;
-use publication_protocol::identity::{Names, RootId};
-use publication_protocol::inventory::Member;
+use publication_protocol::driver::ports::Catalog;
+use publication_protocol::driver::verdict::follow::{follow_cluster, follow_record, follow_target};
+use publication_protocol::driver::verdict::{Outcome, Ports, SlotName};
+use publication_protocol::observation::inventory::Member;
+use publication_protocol::observation::unread::read_failure;
+use publication_protocol::placement::new_server::candidate_copies;
 use publication_protocol::placement::{CopiesAsk, keeps_pins};
-use publication_protocol::ports::Catalog;
-use publication_protocol::rule::Rule;
-use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::FindingCause;
-use publication_protocol::unstable::{
-    Followed, candidate_copies, follow_cluster, follow_record, follow_target, is_behind,
-};
+use publication_protocol::sql::parse::TableName;
+use publication_protocol::types::cause::FindingCause;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::identity::{Names, RootId};
+use publication_protocol::types::rule::Rule;
+use publication_protocol::verdict::follow::{Followed, is_behind};
 use std::sync::Arc;
 
 /// What is left after one pass.

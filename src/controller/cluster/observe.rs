@@ -13,13 +13,13 @@ use crate::cluster_access::examination::{
 use crate::environment::now;
 use crate::kubernetes::conditions::cut;
 use kube::Client;
-use publication_protocol::admission::read_failures;
-use publication_protocol::database::{DatabaseAsk, LogEntries};
 use publication_protocol::driver::bootstrap::StartTime;
-use publication_protocol::finding::{Finding, Severity};
-use publication_protocol::identity::ServerUuid;
-use publication_protocol::inventory::Inventory;
-use publication_protocol::ports::Catalog;
+use publication_protocol::driver::ports::Catalog;
+use publication_protocol::observation::database::{DatabaseAsk, LogEntries};
+use publication_protocol::observation::inventory::Inventory;
+use publication_protocol::observation::unread::read_failures;
+use publication_protocol::types::finding::{Finding, Severity};
+use publication_protocol::types::identity::ServerUuid;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

@@ -18,16 +18,16 @@ use crate::telemetry::metered::{Cas, Dispatched, Metered};
 use kube::api::ListParams;
 use kube::core::NamespaceResourceScope;
 use kube::{Resource, ResourceExt};
-use publication_protocol::database::LogEntries;
+use publication_protocol::authority::control_table::FacadeFact;
 use publication_protocol::driver::bootstrap::{
     ClusterPort, CreateOutcome, Progress, Publication, TableSearch, TablesFound, pass,
 };
-use publication_protocol::facade::FacadeFact;
-use publication_protocol::finding::Finding;
-use publication_protocol::identity::{Action, CorrelationToken, RootId, ServerUuid};
-use publication_protocol::inventory::Inventory;
-use publication_protocol::ports::ReadFailure;
-use publication_protocol::queue::QueueRow;
+use publication_protocol::observation::database::LogEntries;
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::inventory::Inventory;
+use publication_protocol::observation::queue::QueueRow;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::identity::{Action, CorrelationToken, RootId, ServerUuid};
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;

@@ -10,7 +10,7 @@ use crate::kubernetes::refused::refusal;
 use crate::kubernetes::writes::apply_status_over;
 use futures::TryFutureExt;
 use kube::runtime::controller::Action;
-use publication_protocol::finding::Finding;
+use publication_protocol::types::finding::Finding;
 use std::sync::Arc;
 use tracing::Instrument;
 

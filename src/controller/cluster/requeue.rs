@@ -4,7 +4,7 @@ use super::resolve::Resolved;
 use crate::api::{ConditionType, PublicationClusterStatus, is_true};
 use kube::runtime::controller::Action;
 use publication_protocol::driver::bootstrap::is_keeper_outage;
-use publication_protocol::finding::Finding;
+use publication_protocol::types::finding::Finding;
 use std::time::Duration;
 
 /// How often the caches are asked whether a deleted cluster is still in use.

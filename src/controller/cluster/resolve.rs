@@ -10,7 +10,7 @@ use crate::kubernetes::writes::{Version, has_finalizer};
 use kube::ResourceExt;
 use kube::runtime::reflector::ObjectRef;
 use publication_protocol::driver::bootstrap::{Stage, Task};
-use publication_protocol::identity::RootId;
+use publication_protocol::types::identity::RootId;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

@@ -11,8 +11,8 @@ use crate::kubernetes::conditions::{Conditions, cut};
 use crate::kubernetes::room::{Room, fitted};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use publication_protocol::driver::bootstrap::{LossOutcome, Progress, Readiness, Stage};
-use publication_protocol::finding::{Finding, Severity};
-use publication_protocol::rule::Rule;
+use publication_protocol::types::finding::{Finding, Severity};
+use publication_protocol::types::rule::Rule;
 
 /// What the probe found. What it did not find stays as it is in the status.
 #[derive(Debug, Clone, Default)]

@@ -2,10 +2,10 @@ use super::*;
 use crate::api::is_true;
 use crate::cluster_access::root;
 use publication_protocol::authority::Now;
-use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::{End, Memory, troubled};
-use publication_protocol::identity::{Random, RootId};
-use publication_protocol::remedies::SEE_CLUSTER;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::identity::{Random, RootId};
+use publication_protocol::types::remedies::SEE_CLUSTER;
 
 fn got_to(progress: Progress) -> Examined {
     Examined { progress, ..Examined::default() }

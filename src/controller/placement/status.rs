@@ -8,10 +8,10 @@ use crate::kubernetes::conditions::{Conditions, cut};
 use crate::kubernetes::findings::{joined, remedy, told};
 use crate::kubernetes::room::Room;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::placement::{Outcome, State, View};
-use publication_protocol::finding::Severity;
-use publication_protocol::inventory::Member;
+use publication_protocol::observation::inventory::Member;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Severity;
 
 pub(in crate::controller) fn project(
     object: &TablePlacement,

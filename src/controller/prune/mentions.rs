@@ -12,11 +12,11 @@ use crate::kubernetes::listed::Listed;
 use k8s_openapi::NamespaceResourceScope;
 use kube::api::{Api, ApiResource, DynamicObject, ListParams, Patch, PatchParams};
 use kube::{Resource, ResourceExt};
-use publication_protocol::code::ErrorCode;
-use publication_protocol::finding::Finding;
-use publication_protocol::identity::Names;
-use publication_protocol::rule::Rule;
-use publication_protocol::unstable::Mention;
+use publication_protocol::admission::leftover::Mention;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::identity::Names;
+use publication_protocol::types::rule::Rule;
 use serde_json::json;
 use std::fmt::Debug;
 

@@ -11,9 +11,10 @@ use crate::controller::upkeep::owner;
 use crate::environment::System;
 use kube::ResourceExt;
 use kube::runtime::reflector::ObjectRef;
-use publication_protocol::finding::Finding;
-use publication_protocol::identity::RootId;
-use publication_protocol::unstable::{Leftover, Mention, Pruner};
+use publication_protocol::admission::leftover::{Leftover, Mention};
+use publication_protocol::driver::prune::Pruner;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::identity::RootId;
 use std::sync::Arc;
 
 /// One look at a database that the request's namespace may publish to.

@@ -159,7 +159,7 @@ impl CheckRuns {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use publication_protocol::canonical::Digest;
+    use publication_protocol::types::canonical::Digest;
 
     // proves: R-1
     #[test]

@@ -8,7 +8,7 @@ use crate::kubernetes::events::{self, NOTE_BYTES_MAX, event};
 use crate::kubernetes::findings::{is_said, told};
 use kube::runtime::events::{Event, EventType};
 use publication_protocol::driver::{End, Report};
-use publication_protocol::phase::Phase;
+use publication_protocol::types::phase::Phase;
 
 /// Publishes what is new in this pass. Losing an event loses nothing else.
 pub(crate) async fn publish(
@@ -87,8 +87,8 @@ fn news(old: &ClusterPublicationStatus, report: &Report) -> Vec<Event> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use publication_protocol::code::ErrorCode;
-    use publication_protocol::finding::Finding;
+    use publication_protocol::types::code::ErrorCode;
+    use publication_protocol::types::finding::Finding;
 
     // proves: F-2
     #[test]

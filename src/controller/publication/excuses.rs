@@ -4,9 +4,9 @@ use crate::api::{AddedDecision, ExtendedCluster, ExtendedVerdict};
 use crate::controller::shared::Shared;
 use crate::kubernetes::result::is_restored;
 use kube::ResourceExt;
-use publication_protocol::canonical::Digest;
-use publication_protocol::intent::Intent;
-use publication_protocol::unstable::Excuse;
+use publication_protocol::admission::absence::Excuse;
+use publication_protocol::driver::intent::Intent;
+use publication_protocol::types::canonical::Digest;
 
 /// Only a verdict in the namespace of the PublicationCluster counts, because authors cannot create one there.
 pub(super) fn of(intent: &Intent, cluster: &ExtendedCluster, shared: &Shared) -> Vec<Excuse> {

@@ -8,8 +8,8 @@ use super::status::checks::waits_at_gate;
 use crate::api::{CheckStatus, ClusterPublicationStatus};
 use crate::controller::approval::wake_approvals;
 use publication_protocol::driver::Conclusion;
-use publication_protocol::finding::Severity;
 use publication_protocol::record::{CheckKind, CheckOutcome};
+use publication_protocol::types::finding::Severity;
 
 /// The status was written, and has changed.
 pub(super) fn announce(

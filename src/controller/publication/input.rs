@@ -11,9 +11,9 @@ use crate::kubernetes::writes::{Version, has_finalizer};
 use crate::kubernetes::written::Written;
 use kube::ResourceExt;
 use kube::runtime::reflector::ObjectRef;
-use publication_protocol::canonical::Canonical;
-use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::{AcceptedRetry, ObjectState, RetryStatus, WaitedFor};
+use publication_protocol::types::canonical::Canonical;
+use publication_protocol::types::code::ErrorCode;
 use std::sync::Arc;
 
 /// The longest `requestedAt` that the status repeats. It shows the digest of a longer one.

@@ -1,6 +1,6 @@
 use super::*;
 use crate::api::{FINALIZER, PublicationCluster};
-use publication_protocol::rule::Rule;
+use publication_protocol::types::rule::Rule;
 use serde_json::{Value, json};
 
 /// An object with a deadline of one second and these fields changed, read at this time.

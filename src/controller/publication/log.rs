@@ -5,7 +5,7 @@ use crate::api::{ClusterPublication, Outcome, phase_name};
 use crate::kubernetes::findings::{is_said, told};
 use kube::ResourceExt;
 use publication_protocol::driver::{End, Report};
-use publication_protocol::phase::Phase;
+use publication_protocol::types::phase::Phase;
 use tracing::{Span, error, error_span, info, warn};
 
 /// Longest text of a line, in bytes.

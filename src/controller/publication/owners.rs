@@ -8,9 +8,9 @@ use crate::kubernetes::scope::Scope;
 use crate::kubernetes::writes::{Version, apply_status_over};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::{Client, ResourceExt};
-use publication_protocol::identity::RootId;
-use publication_protocol::ports::Owners;
+use publication_protocol::driver::ports::Owners;
 use publication_protocol::record::Owner;
+use publication_protocol::types::identity::RootId;
 use std::sync::Arc;
 
 /// Serves one pass over one object.

@@ -90,7 +90,7 @@ async fn an_owner_is_gone_only_when_a_live_get_shows_it() {
 // proves: C-14
 #[tokio::test]
 async fn a_write_that_was_not_acknowledged_is_no_witness() {
-    let root = RootId::draw(&publication_protocol::identity::Random([1; 32]));
+    let root = RootId::draw(&publication_protocol::types::identity::Random([1; 32]));
     for (server, shown) in
         [(there("u"), true), (refused(409, "Conflict"), false), (refused(500, "InternalError"), false)]
     {
@@ -103,7 +103,7 @@ async fn a_write_that_was_not_acknowledged_is_no_witness() {
 // proves: C-14
 #[tokio::test]
 async fn no_witness_is_written_on_a_cluster_that_was_let_go() {
-    let root = RootId::draw(&publication_protocol::identity::Random([1; 32]));
+    let root = RootId::draw(&publication_protocol::types::identity::Random([1; 32]));
     let owners = owners(there("u"), &[]);
     assert!(owners.claims.let_go("c"));
     assert!(!owners.witness(root, 3).await);

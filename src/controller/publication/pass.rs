@@ -14,14 +14,13 @@ use crate::controller::{aftermath, repairs};
 use crate::environment::{System, kube_now, now};
 use crate::telemetry::metered::{Cas, Metered};
 use kube::{Resource, ResourceExt};
-use publication_protocol::code::ErrorCode;
-use publication_protocol::driver::Tracker;
-use publication_protocol::driver::{Conclusion, End, Held, Report};
-use publication_protocol::finding::Finding;
-use publication_protocol::intent::Intent;
-use publication_protocol::ports::{ControlTable, Environment};
-use publication_protocol::publisher::{Ports, Request, reconcile};
-use publication_protocol::unstable::rebuild::rebuild_key;
+use publication_protocol::driver::intent::Intent;
+use publication_protocol::driver::ports::{ControlTable, Environment};
+use publication_protocol::driver::publisher::{Ports, Request, reconcile};
+use publication_protocol::driver::{Conclusion, End, Held, Report, Tracker};
+use publication_protocol::record::rebuild::rebuild_key;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Finding;
 use std::sync::Arc;
 
 /// Runs one pass of the driver, and keeps what it leaves to the next one.

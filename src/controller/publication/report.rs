@@ -6,10 +6,10 @@ use super::{Context, events, status};
 use crate::api::Outcome;
 use crate::environment::kube_now;
 use crate::kubernetes::writes::apply_status_over;
-use publication_protocol::code::ErrorCode;
+use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::{Conclusion, End};
-use publication_protocol::intent::Intent;
-use publication_protocol::rule::Rule;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::rule::Rule;
 
 /// W-4: an ordinary object that is deleted before its dispatch goes without an outcome. A request needs one for its row, and
 /// only this pass knows that nothing was sent.

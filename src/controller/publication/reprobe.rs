@@ -4,12 +4,12 @@ use super::Context;
 use super::status::stuck;
 use crate::api::{ClusterPublication, ConditionType};
 use crate::kubernetes::conditions::is_true;
-use publication_protocol::code::ErrorCode;
-use publication_protocol::diagnose::StuckCause;
 use publication_protocol::driver::bootstrap::is_keeper_outage;
+use publication_protocol::driver::diagnose::StuckCause;
 use publication_protocol::driver::{Conclusion, Report};
-use publication_protocol::finding::{Finding, Severity};
-use publication_protocol::rule::Rule;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::{Finding, Severity};
+use publication_protocol::types::rule::Rule;
 
 /// B-5: the cluster's status says of its members and its facade what the last probe saw. A pass that saw otherwise has it
 /// probed again, once for each change of mind; one that saw the facade missing on a member each time, for a probe fills it (B-6).

@@ -9,8 +9,8 @@ use crate::cluster_access::{self, admitted, no_cluster, not_going};
 use crate::controller::shared::Shared;
 use kube::{Api, ResourceExt};
 use publication_protocol::admission::Terms;
-use publication_protocol::finding::{Finding, Severity};
-use publication_protocol::intent::Intent;
+use publication_protocol::driver::intent::Intent;
+use publication_protocol::types::finding::{Finding, Severity};
 use std::sync::Arc;
 
 /// An operation, and the cluster to run it on.

@@ -9,12 +9,13 @@ use crate::cluster_access::intent;
 use crate::cluster_access::terms::terms;
 use crate::environment::{System, kube_now, now};
 use publication_protocol::driver::Tracker;
-use publication_protocol::finding::Finding;
-use publication_protocol::identity::RootId;
-use publication_protocol::ports::{ControlTable, Environment, Owners};
-use publication_protocol::publisher::{Ports, reconcile};
+use publication_protocol::driver::ports::{ControlTable, Environment, Owners};
+use publication_protocol::driver::publisher::{Ports, reconcile};
+use publication_protocol::driver::rebuild::Request;
 use publication_protocol::record::Owner;
-use publication_protocol::unstable::rebuild::{Request, rebuild_key};
+use publication_protocol::record::rebuild::rebuild_key;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::identity::RootId;
 use std::sync::Arc;
 
 #[derive(Debug)]

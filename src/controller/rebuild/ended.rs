@@ -10,8 +10,8 @@ use crate::kubernetes::result;
 use crate::kubernetes::writes::{Finalizer, Version, has_finalizer, set_finalizer};
 use kube::ResourceExt;
 use kube::runtime::controller::Action;
-use publication_protocol::finding::Finding;
-use publication_protocol::unstable::rebuild::{Success, remember};
+use publication_protocol::driver::rebuild::{Success, remember};
+use publication_protocol::types::finding::Finding;
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -5,9 +5,9 @@ use crate::kubernetes::conditions::cut;
 use crate::kubernetes::events::{event, record};
 use kube::Resource;
 use kube::runtime::events::{Event, EventType, Recorder};
-use publication_protocol::code::ErrorCode;
-use publication_protocol::rule::Rule;
-use publication_protocol::unstable::rebuild::View;
+use publication_protocol::driver::rebuild::View;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::rule::Rule;
 
 /// The API server takes no more.
 const ACTION_BYTES_MAX: usize = 128;

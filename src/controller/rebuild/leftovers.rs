@@ -5,8 +5,8 @@ use crate::cluster_access::rebuild::{candidate, cluster_of, variant};
 use crate::kubernetes::events::{event, record};
 use kube::runtime::events::{EventType, Recorder};
 use kube::{Resource, ResourceExt};
-use publication_protocol::quoting::identifier;
-use publication_protocol::unstable::rebuild::Mark;
+use publication_protocol::sql::marks::Mark;
+use publication_protocol::sql::quoting::identifier;
 
 /// The log gets the text too, because an event expires and may be cut.
 pub(super) async fn announce(recorder: &Recorder, object: &TableRebuild) {

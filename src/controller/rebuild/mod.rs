@@ -28,7 +28,7 @@ use kube::runtime::controller::Config;
 use kube::runtime::events::{Recorder, Reporter};
 use kube::runtime::reflector::{ObjectRef, Store};
 use kube::runtime::{Controller, reflector};
-use publication_protocol::unstable::rebuild::Memory;
+use publication_protocol::driver::rebuild::Memory;
 use std::sync::Arc;
 
 /// A reconcile lasts as long as its statement, and a pause must not wait for a free place.

@@ -8,11 +8,12 @@ use crate::cluster_access::rebuild::{from_record, last_root, stored};
 use crate::controller::shared::Shared;
 use kube::runtime::reflector::ObjectRef;
 use kube::{Api, ResourceExt};
-use publication_protocol::code::ErrorCode;
-use publication_protocol::finding::Finding;
+use publication_protocol::driver::rebuild::{Memory, Report, Request, Wish, pass, turn_key};
 use publication_protocol::record::Owner;
-use publication_protocol::rule::Rule;
-use publication_protocol::unstable::rebuild::{Memory, Rebuild, Report, Request, Wish, pass, turn_key};
+use publication_protocol::record::rebuild::Rebuild;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::rule::Rule;
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -5,7 +5,9 @@ use crate::api::{
     RebuildVolume, TableRebuildStatus,
 };
 use crate::kubernetes::conditions::cut;
-use publication_protocol::unstable::rebuild::{Forecast, Meter, Progress, Stage, View};
+use publication_protocol::driver::rebuild::{Meter, Progress, View};
+use publication_protocol::rebuild::storage::Forecast;
+use publication_protocol::record::rebuild::Stage;
 
 /// The status must have its new phase and outcome already.
 pub(super) fn update(status: &mut TableRebuildStatus, view: &View, is_suspended: bool) {

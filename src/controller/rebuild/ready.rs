@@ -1,8 +1,9 @@
 //! The reason and the message of a rebuild's conditions.
 
 use crate::api::{Cutover, Reason, RebuildPhase, TableRebuildSpec, TableRebuildStatus, Word};
-use publication_protocol::finding::Finding;
-use publication_protocol::unstable::rebuild::{Ending, View};
+use publication_protocol::driver::rebuild::View;
+use publication_protocol::record::rebuild::Ending;
+use publication_protocol::types::finding::Finding;
 
 /// `why` is what the rebuild waits for, or why it has failed.
 pub(super) fn explain(

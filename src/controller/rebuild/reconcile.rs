@@ -18,10 +18,11 @@ use crate::kubernetes::writes::{
 use kube::runtime::controller::Action;
 use kube::runtime::reflector::ObjectRef;
 use kube::{Resource, ResourceExt};
-use publication_protocol::code::ErrorCode;
-use publication_protocol::finding::{Finding, Severity};
-use publication_protocol::rule::Rule;
-use publication_protocol::unstable::rebuild::{Memory, Readiness, Report, Stage, View, Wish, pass};
+use publication_protocol::driver::rebuild::{Memory, Readiness, Report, View, Wish, pass};
+use publication_protocol::record::rebuild::Stage;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::{Finding, Severity};
+use publication_protocol::types::rule::Rule;
 use std::sync::Arc;
 use std::time::Duration;
 use tracing::Instrument;

@@ -4,10 +4,10 @@
 //! else writes it, and the status shows who.
 
 use crate::api::TableRebuildStatus;
-use publication_protocol::code::ErrorCode;
-use publication_protocol::finding::Finding;
-use publication_protocol::rule::Rule;
-use publication_protocol::unstable::rebuild::View;
+use publication_protocol::driver::rebuild::View;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::rule::Rule;
 
 /// An operator that is still there writes the record more often than this.
 const ACTIVE_MS: u64 = 60_000;

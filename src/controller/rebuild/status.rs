@@ -9,11 +9,12 @@ use crate::clickhouse::rebuild::late_rows as late_rows_query;
 use crate::kubernetes::conditions::{Conditions, cut};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
-use publication_protocol::code::ErrorCode;
-use publication_protocol::finding::{Finding, Severity};
-use publication_protocol::rule::Rule;
-use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::rebuild::{Ending, Report, Stage, View};
+use publication_protocol::driver::rebuild::{Report, View};
+use publication_protocol::record::rebuild::{Ending, Stage};
+use publication_protocol::sql::parse::TableName;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::{Finding, Severity};
+use publication_protocol::types::rule::Rule;
 use std::cmp::Reverse;
 
 /// The schema allows no more.

@@ -7,9 +7,9 @@ use super::{Served, Table, tables};
 use crate::api::ClusterPublicationSpec;
 use crate::clickhouse::requests::{Reply, RequestRow, RequestTables};
 use crate::kubernetes::scope;
-use publication_protocol::code::ErrorCode;
-use publication_protocol::finding::{Finding, Severity};
-use publication_protocol::rule::Rule;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::{Finding, Severity};
+use publication_protocol::types::rule::Rule;
 use std::time::Duration;
 
 /// A call that hangs, for example in one namespace's webhook, must not hold up other rows.

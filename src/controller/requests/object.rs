@@ -12,8 +12,8 @@ use crate::kubernetes::writes::{MANAGER, strict_post};
 use kube::api::{ApiResource, DeleteParams, DynamicObject, Patch, PatchParams, Preconditions};
 use kube::runtime::reflector::ObjectRef;
 use kube::{Api, Client, ResourceExt};
-use publication_protocol::canonical::Canonical;
-use publication_protocol::sqltext::printable;
+use publication_protocol::types::canonical::Canonical;
+use publication_protocol::types::text::printable;
 use serde_json::{Value, json};
 use std::sync::Arc;
 

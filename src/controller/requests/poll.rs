@@ -4,7 +4,7 @@ use super::answer::Request;
 use super::{Served, expiry, reply};
 use crate::clickhouse::requests::{Reply, RequestRow, RequestTables};
 use futures::future::join_all;
-use publication_protocol::ports::ReadFailure;
+use publication_protocol::observation::failure::ReadFailure;
 use std::collections::HashMap;
 use std::sync::atomic::Ordering;
 use std::time::Duration;

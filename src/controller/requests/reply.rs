@@ -4,10 +4,10 @@ use super::object::Requested;
 use crate::api::{CheckStatus, ClusterPublicationStatus, ConditionType, Outcome, Word};
 use crate::clickhouse::requests::Reply;
 use kube::ResourceExt;
-use publication_protocol::code::ErrorCode;
-use publication_protocol::finding::Finding;
-use publication_protocol::rule::Rule;
-use publication_protocol::sqltext::printable;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::rule::Rule;
+use publication_protocol::types::text::printable;
 
 pub(super) const SUCCEEDED: &str = "Succeeded";
 pub(super) const FAILED: &str = "Failed";

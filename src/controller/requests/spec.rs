@@ -3,9 +3,9 @@
 use super::object::Requested;
 use crate::api::{AccessRule, Decode, ExtendedCluster, ExtendedPublication, ExtendedSet};
 use kube::runtime::reflector::ObjectRef;
-use publication_protocol::code::ErrorCode;
-use publication_protocol::finding::Finding;
-use publication_protocol::rule::Rule;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::rule::Rule;
 use serde_json::{Value, json};
 use std::sync::Arc;
 

@@ -11,9 +11,9 @@ use crate::kubernetes::findings::joined;
 use crate::kubernetes::room::Room;
 use kube::ResourceExt;
 use publication_protocol::driver::drift::{Difference, Published};
-use publication_protocol::finding::Finding;
-use publication_protocol::generation::TableFact;
-use publication_protocol::identity::ServerUuid;
+use publication_protocol::observation::generation::TableFact;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::identity::ServerUuid;
 use std::collections::BTreeMap;
 
 #[derive(Debug, Default)]

@@ -6,9 +6,9 @@ use crate::clickhouse::catalog::leftovers::retired;
 use crate::clickhouse::{Connection, records};
 use crate::controller::agenda::Target;
 use crate::environment::now;
-use publication_protocol::finding::Finding;
-use publication_protocol::identity::{RETIRED_INFIX, RootId, target_key};
-use publication_protocol::unstable::forgotten;
+use publication_protocol::admission::retention::forgotten;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::identity::{RETIRED_INFIX, RootId, target_key};
 use std::collections::BTreeSet;
 
 const AGAIN_MS: u64 = 600_000;

@@ -1,12 +1,12 @@
 //! What a PublicationVerdict asks for, from its own fields. What is wrong with them never gets better.
 
 use crate::api::{AddedDecision, ExtendedVerdict};
-use publication_protocol::adjudicate::decision;
-use publication_protocol::canonical::Digest;
-use publication_protocol::code::ErrorCode;
-use publication_protocol::finding::Finding;
-use publication_protocol::repair::Direction;
-use publication_protocol::rule::Rule;
+use publication_protocol::driver::verdict::decision;
+use publication_protocol::record::Direction;
+use publication_protocol::types::canonical::Digest;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::rule::Rule;
 use publication_protocol::verdict::Decision;
 
 /// What a verdict asks for.

@@ -2,10 +2,10 @@
 
 use super::asked::Asked;
 use crate::clickhouse::{Connection, records};
-use publication_protocol::adjudicate::{ClusterName, Ports, look_at_cluster};
-use publication_protocol::finding::Finding;
+use publication_protocol::driver::ports::{Catalog, ControlTable};
+use publication_protocol::driver::verdict::{ClusterName, Ports, look_at_cluster};
 use publication_protocol::placement::keeps_pins;
-use publication_protocol::ports::{Catalog, ControlTable};
+use publication_protocol::types::finding::Finding;
 use publication_protocol::verdict::{Decision, named_inventory};
 
 /// The refusal, if there is one. An error is waited out.

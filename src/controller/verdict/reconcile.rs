@@ -22,19 +22,19 @@ use futures::TryFutureExt;
 use kube::ResourceExt;
 use kube::runtime::controller::Action;
 use kube::runtime::reflector::ObjectRef;
-use publication_protocol::adjudicate::{
-    ClusterName, Outcome, Ports, SlotName, pass_after, pass_over_cluster, pass_repair, wait,
-};
-use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::placement::{Finalize, finalize};
 use publication_protocol::driver::upkeep::Upkeep;
+use publication_protocol::driver::verdict::excuse::pass_excuse;
+use publication_protocol::driver::verdict::{
+    ClusterName, Outcome, Ports, SlotName, pass_after, pass_over_cluster, pass_repair, wait,
+};
 use publication_protocol::driver::{Memory, Requeue};
-use publication_protocol::finding::Finding;
-use publication_protocol::identity::RootId;
 use publication_protocol::record::Extension;
-use publication_protocol::repair::RepairVerdict;
-use publication_protocol::unstable::pass_excuse;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::identity::RootId;
 use publication_protocol::verdict::Verdict;
+use publication_protocol::verdict::repair::RepairVerdict;
 use std::sync::Arc;
 use std::time::Duration;
 use tracing::Instrument;

@@ -7,8 +7,8 @@ use super::locale::Locale;
 use super::upload::{Rows, Step};
 use super::values::{Field, Kind};
 use super::{Error, File, Header, Layout, Result, refused, title, unreadable};
-use publication_protocol::quoting::identifier;
-use publication_protocol::unstable::data_type::Type;
+use publication_protocol::sql::data_type::Type;
+use publication_protocol::sql::quoting::identifier;
 use std::io::Write;
 
 const DELIMITERS: [u8; 4] = *b",;\t|";

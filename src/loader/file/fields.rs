@@ -1,8 +1,8 @@
 //! What quotes mean for a field of CSV or TSV: without them, a word may stand for NULL, and spaces are dropped.
 
 use super::{Field, File};
-use publication_protocol::quoting::identifier;
-use publication_protocol::unstable::data_type::{Kind, Type};
+use publication_protocol::sql::data_type::{Kind, Type};
+use publication_protocol::sql::quoting::identifier;
 use std::borrow::Cow;
 
 /// As MySQL and R write a missing value.

@@ -4,7 +4,7 @@
 
 use super::upload::{Rows, Step};
 use super::{Field, File, Result};
-use publication_protocol::unstable::data_type::{Kind, Type};
+use publication_protocol::sql::data_type::{Kind, Type};
 
 /// The rows up to this size are kept in memory while the answer is open.
 const AHEAD_BYTES_MAX: usize = 64 << 20;

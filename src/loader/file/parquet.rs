@@ -5,7 +5,7 @@ use super::upload::{Rows, Step};
 use super::values::{Field, Kind};
 use super::{Header, Layout, Result, Session, refused, unreadable};
 use crate::loader::Field as Described;
-use publication_protocol::unstable::data_type::Type;
+use publication_protocol::sql::data_type::Type;
 use serde::Deserialize;
 use std::io::Read;
 use std::os::unix::fs::FileExt;

@@ -3,8 +3,8 @@
 
 use super::unix_time::{self, Unit};
 use super::values::{CORRECT, Reading, Test};
-use publication_protocol::quoting::literal;
-use publication_protocol::unstable::data_type::{self, Type};
+use publication_protocol::sql::data_type::{self, Type};
+use publication_protocol::sql::quoting::literal;
 use std::collections::BTreeSet;
 
 const TRUE: &str = "'true', 't', 'yes', 'y', '1'";

@@ -1,7 +1,7 @@
 //! Tells the lines above a header, such as a title, from rows. Only a line that cannot be a row is skipped.
 
 use super::{File, Header};
-use publication_protocol::unstable::data_type::{Kind, Type};
+use publication_protocol::sql::data_type::{Kind, Type};
 
 /// Whether this is a line such as `sep=;`, which tells Excel the delimiter.
 pub(super) fn names_the_delimiter(line: &[u8]) -> bool {

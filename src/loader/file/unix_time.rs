@@ -3,8 +3,8 @@
 use super::text::{Spelling, bind, cast, matches};
 use super::values::{CORRECT, Field, Kind, Reading, Test};
 use super::{File, Header, Result, refused};
-use publication_protocol::quoting::{identifier, literal};
-use publication_protocol::unstable::data_type::{self, Type};
+use publication_protocol::sql::data_type::{self, Type};
+use publication_protocol::sql::quoting::{identifier, literal};
 use std::collections::BTreeMap;
 
 const NUMBER: &str = "^[+-]?[0-9]+([.,][0-9]*)?([eE][+-]?[0-9]+)?$";

@@ -7,8 +7,8 @@ use super::{Column, File, Layout};
 use crate::clickhouse::conversion::Conversion;
 use crate::loader::session::OWN_MESSAGE;
 use crate::loader::statement::Statement;
-use publication_protocol::quoting::{identifier, literal};
-use publication_protocol::unstable::data_type::{self, Type};
+use publication_protocol::sql::data_type::{self, Type};
+use publication_protocol::sql::quoting::{identifier, literal};
 use std::collections::BTreeMap;
 
 /// The column that the client puts before each row.

@@ -4,7 +4,7 @@ use super::{LOST, bootstrap, insert, token};
 use crate::clickhouse::support::{Script, Server, answer, connection, server_uuid};
 use publication_operator::clickhouse::{Authority, BootstrapOutcome};
 use publication_protocol::authority::{Mutation, MutationOutcome, Predicate};
-use publication_protocol::ports::ControlTable;
+use publication_protocol::driver::ports::ControlTable;
 use std::time::{Duration, Instant};
 
 use MutationOutcome::{Acknowledged, Conflict, Refused, Unknown};

@@ -8,8 +8,8 @@ mod secrets;
 use super::support::{connection, raw_row, server_uuid};
 use publication_operator::clickhouse::{BootstrapOutcome, Clock, DistributedDdl};
 use publication_protocol::authority::{Mutation, Now};
-use publication_protocol::canonical::Digest;
-use publication_protocol::identity::{Action, CorrelationToken, Random, RootId};
+use publication_protocol::types::canonical::Digest;
+use publication_protocol::types::identity::{Action, CorrelationToken, Random, RootId};
 use std::sync::Arc;
 
 const SECRET_VALUE: &str = "value-that-must-not-be-shown";

@@ -5,9 +5,11 @@ use crate::clickhouse::support::{Script, Server, answer, connection, one_row, se
 use publication_operator::clickhouse::{
     Authority, Connection, ConnectionError, ConnectionSpec, DistributedDdl, Endpoint, MemberCatalog,
 };
-use publication_protocol::admission::read_failures;
-use publication_protocol::ports::ReadFailure::NoAnswer;
-use publication_protocol::ports::{Catalog, ControlTable, Ddl, MembersAsk, ReadFailure, Scope, Silence};
+use publication_protocol::driver::ports::{Catalog, ControlTable, Ddl};
+use publication_protocol::observation::failure::ReadFailure::{self, NoAnswer};
+use publication_protocol::observation::failure::Silence;
+use publication_protocol::observation::members::{MembersAsk, Scope};
+use publication_protocol::observation::unread::read_failures;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 

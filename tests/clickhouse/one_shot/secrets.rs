@@ -7,7 +7,7 @@ use crate::clickhouse::support::{
 use publication_operator::clickhouse::{
     Authority, Connection, ConnectionError, ConnectionSpec, DistributedDdl, TlsMaterial,
 };
-use publication_protocol::ports::ControlTable;
+use publication_protocol::driver::ports::ControlTable;
 use std::sync::Arc;
 
 // proves: C-4

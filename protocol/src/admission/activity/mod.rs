@@ -18,8 +18,8 @@ pub(crate) use inlets::Inlets;
 pub use profile::{DDL_SETTINGS, ddl_forbidden};
 
 use crate::admission::preflight::hidden::hidden_definitions;
-use crate::admission::read_failures;
 use crate::observation::inventory::{Inventory, Member};
+use crate::observation::unread::read_failures;
 use crate::types::finding::Finding;
 use crate::types::identity::Names;
 use std::cmp::Reverse;

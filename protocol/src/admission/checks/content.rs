@@ -1,10 +1,11 @@
 //! the content version, and the digest that binds results and approvals to it.
 
 use super::{CheckTerms, Column, Test};
-use crate::admission::{Bound, read_failures};
+use crate::admission::Bound;
 use crate::observation::failure::ReadFailure;
 use crate::observation::generation::GenerationIdentity;
 use crate::observation::inventory::{Inventory, Member};
+use crate::observation::unread::read_failures;
 use crate::record::Record;
 use crate::sql::parse::{Token, tokenize};
 use crate::types::canonical::{Canonical, Digest};

@@ -1,8 +1,8 @@
 //! Why a check could not run, for people. The server's own text is never repeated: it may quote a row.
 
 use super::queries::{Scan, Unmeasured};
-use crate::admission::read_failure;
 use crate::observation::failure::{ReadFailure, Silence};
+use crate::observation::unread::read_failure;
 use crate::types::finding::{Finding, Severity};
 use crate::types::server_error::*;
 

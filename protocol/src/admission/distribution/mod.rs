@@ -7,10 +7,11 @@ mod facts;
 pub use crate::sql::sharding_key::ShardingKey;
 pub use facts::{Layout, LayoutAnswer, LayoutAsk, Scan, ScanAnswer, Scanned};
 
+use crate::admission::Terms;
 use crate::admission::preflight::columns::{Column, columns_of};
-use crate::admission::{Terms, read_failure, read_failures};
 use crate::observation::failure::{ReadFailure, Silence};
 use crate::observation::inventory::{Inventory, Member};
+use crate::observation::unread::{read_failure, read_failures};
 use crate::sql::distributed::Distributed;
 use crate::sql::parentheses::without_redundant;
 use crate::sql::parse::TableName;

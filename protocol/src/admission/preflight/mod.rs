@@ -2,15 +2,19 @@
 //! to drop. It only judges facts that were read from every replica, before the Keeper record is taken.
 //! Rules B-4, B-7 and B-9, and cases K04, K08, K17, K19 and K21 of tools/cases.required.
 
-pub(crate) mod aftermath;
+#[doc(hidden)]
+pub mod aftermath;
 mod breakage;
 pub(crate) mod columns;
 mod dependents;
-pub(crate) mod drop_limit;
+#[doc(hidden)]
+pub mod drop_limit;
 mod facts;
-pub(crate) mod grants;
+#[doc(hidden)]
+pub mod grants;
 mod groups;
-pub(crate) mod hidden;
+#[doc(hidden)]
+pub mod hidden;
 pub(crate) mod leftover;
 mod merge;
 pub mod rights;
@@ -29,9 +33,10 @@ pub use facts::{
     Policy, PreflightAnswer, PreflightAsk, ReplicaSet, TableUse,
 };
 
-use crate::admission::{Bound, read_failure};
+use crate::admission::Bound;
 use crate::observation::failure::ReadFailure;
 use crate::observation::inventory::{Inventory, Member};
+use crate::observation::unread::read_failure;
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;

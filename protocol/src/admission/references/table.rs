@@ -2,9 +2,9 @@
 
 use super::shown;
 use crate::admission::checks::{ContentAnswer, Keys, MemberContent, Source};
-use crate::admission::read_failures;
 use crate::observation::failure::ReadFailure;
 use crate::observation::inventory::{Inventory, Member};
+use crate::observation::unread::read_failures;
 use crate::sql::parse::TableName;
 use crate::types::canonical::Canonical;
 use crate::types::code::ErrorCode;

@@ -5,7 +5,7 @@ use super::{Examination, Examined, Facts, Purpose, Read, Stop, Topic, admission}
 use crate::admission::placed::Located;
 use crate::admission::preflight::PreflightAnswer;
 use crate::admission::references::{Assessment, Survey};
-use crate::admission::{Admitted, Bound, Terms, read_failures};
+use crate::admission::{Admitted, Bound, Terms};
 use crate::authority::Now;
 use crate::authority::read::AuthorityRead;
 use crate::driver::intent::{Intent, invariant};
@@ -14,6 +14,7 @@ use crate::driver::recreated::earlier_operation;
 use crate::driver::{abandoned, read_record};
 use crate::observation::inventory::Inventory;
 use crate::observation::members::{MemberAnswer, MembersAnswer, MembersAsk, Scope};
+use crate::observation::unread::read_failures;
 use crate::record::{Ending, FullSlot, Owner, SCHEMA_VERSION, Slot};
 use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;

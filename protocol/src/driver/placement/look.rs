@@ -1,7 +1,7 @@
 //! V-1: the record as a pass has read or written it, and who the members are while some do not answer.
 
 use super::{Goal, Request};
-use crate::admission::{inventory, read_failures};
+use crate::admission::inventory;
 use crate::authority::control_table::{FACADE_TABLE, FacadeSeen, bound_to, is_of_root};
 use crate::driver::examination::held_by;
 use crate::driver::ports::{Catalog, ControlTable};
@@ -9,6 +9,7 @@ use crate::driver::verdict::SlotName;
 use crate::observation::failure::ReadFailure;
 use crate::observation::inventory::Inventory;
 use crate::observation::members::{MemberAnswer, MembersAnswer};
+use crate::observation::unread::read_failures;
 use crate::placement::{Aim, CopiesAnswer, MemberCopies, Subject, Survey};
 use crate::record::{FullSlot, Owner, Placement, Transition};
 use crate::types::canonical::{Canonical, Digest};

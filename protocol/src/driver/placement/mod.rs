@@ -14,11 +14,12 @@ pub use verdict::{Finalize, finalize};
 
 use crate::admission::activity::ActivityAnswer;
 use crate::admission::preflight::hidden::hidden_definitions;
-use crate::authority::local::{Local, LocalOrder, LocalOutcome, SyncAsk};
+use crate::authority::local::{LocalOrder, LocalOutcome, SyncAsk};
 use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment};
 use crate::driver::verdict::SlotName;
 use crate::placement::{Aim, At, Proofs, Round, Situation, Subject, Survey, evidence, planned};
 use crate::record::Owner;
+use crate::sql::local::Local;
 use crate::types::canonical::Digest;
 use crate::types::finding::{Finding, Severity};
 use crate::types::identity::{Action, CorrelationToken, ServerUuid};

@@ -1,10 +1,11 @@
 //! What a pass over a placement reports, and when the next one is due.
 
 use super::Remembered;
-use crate::authority::local::{Local, LocalOutcome};
+use crate::authority::local::LocalOutcome;
 use crate::observation::inventory::Member;
 use crate::placement::{Aim, Planned, Round, Survey};
 use crate::record::Transition;
+use crate::sql::local::Local;
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};

@@ -4,7 +4,6 @@
 use super::Report;
 use crate::admission::activity::ActivityAnswer;
 use crate::admission::checks::{ContentAnswer, ContentAsk};
-use crate::admission::partitions::{PartitionAnswer, PartitionAsk};
 use crate::authority::local::{LocalOutcome, LocalPermit, SyncAsk};
 use crate::authority::read::AuthorityRead;
 use crate::authority::refusal::Refusal;
@@ -16,6 +15,7 @@ use crate::observation::backlog::Backlog;
 use crate::observation::database::{DatabaseAnswer, DatabaseAsk};
 use crate::observation::failure::ReadFailure;
 use crate::observation::members::{MembersAnswer, MembersAsk};
+use crate::observation::partitions::{PartitionAnswer, PartitionAsk};
 use crate::observation::queue::QueueRow;
 use crate::record::{Owner, VersionedRow};
 use crate::types::identity::{CorrelationToken, Random, RootId, ServerUuid};

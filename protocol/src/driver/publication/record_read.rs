@@ -1,11 +1,11 @@
 //! C-9, C-13, F-2: what a read of the slot by every member means.
 
 use super::Memory;
-use crate::admission::read_failures;
 use crate::authority::Now;
 use crate::authority::control_table::{FacadeSeen, still_there, under_root};
 use crate::authority::read::AuthorityRead;
 use crate::driver::intent::Intent;
+use crate::observation::unread::read_failures;
 use crate::record::{FullSlot, VersionedRow};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;

@@ -75,7 +75,7 @@ mod lift;
 mod opening;
 mod pair;
 mod pause;
-pub(crate) mod port;
+pub mod port;
 mod progress;
 mod query_log;
 mod reader;

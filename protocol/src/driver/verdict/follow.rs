@@ -2,13 +2,13 @@
 
 use super::outcome::store;
 use super::{Outcome, Ports, SlotName, agreed, agreed_row, binding, inspect, wait};
-use crate::admission::read_failures;
 use crate::authority::control_table::{BINDING_KEY, unbound};
 use crate::authority::local::{LocalOrder, LocalOutcome};
 use crate::authority::{Mutation, Unverified, Write};
 use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Processes};
 use crate::driver::{Memory, cas};
 use crate::observation::inventory::Inventory;
+use crate::observation::unread::read_failures;
 use crate::placement::{CopiesAsk, outdated};
 use crate::record::{Extension, VersionedRow};
 use crate::sql::parse::TableName;

@@ -3,8 +3,10 @@
 //! is gone. It cannot send DDL, or permit anyone else to.
 
 mod binding;
-pub(crate) mod excuse;
-pub(crate) mod follow;
+#[doc(hidden)]
+pub mod excuse;
+#[doc(hidden)]
+pub mod follow;
 pub(super) mod outcome;
 mod repair;
 mod set;
@@ -15,7 +17,7 @@ pub use repair::{differences, pass_repair};
 pub(super) use waits::clear_fence;
 pub use waits::{OPERATOR_UID, Waits};
 
-use crate::admission::{inventory, read_failures};
+use crate::admission::inventory;
 use crate::authority::Now;
 use crate::authority::control_table::is_of_root;
 use crate::authority::read::AuthorityRead;
@@ -23,6 +25,7 @@ use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Processes};
 use crate::driver::{Memory, Requeue};
 use crate::observation::database::LogEntries;
 use crate::observation::members::{MembersAsk, Scope};
+use crate::observation::unread::read_failures;
 use crate::record::{
     Extension, FullRecord, FullSlot, Record, RecordError, SCHEMA_VERSION, Slot, VersionedRow,
 };

@@ -6,7 +6,7 @@
 mod columns;
 mod grouping;
 mod history;
-pub(crate) mod losses;
+pub mod losses;
 mod overflow;
 mod select;
 mod source;

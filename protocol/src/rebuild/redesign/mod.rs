@@ -4,8 +4,8 @@
 //! [`Redesign::draft`] turns the author's SQL into one statement. A server parses and prints that statement without running it.
 //! [`Redesign::shape`] splits the printed text into clauses, and the real CREATE is put together from those.
 
-pub(crate) mod clue;
-pub(crate) mod difference;
+pub mod clue;
+pub mod difference;
 pub(crate) mod limits;
 mod target;
 pub(crate) mod ttl;

@@ -1,7 +1,7 @@
 //! Missing, repeated and impossible steps among the dispatches.
 
 use super::Flaws;
-use crate::receipt::{Account, Sent};
+use crate::record::account::{Account, Sent};
 use crate::record::{Extension, Repair};
 use crate::types::identity::{Action, ServerUuid};
 use crate::types::limits::CLEANUP_EPOCHS_MAX;

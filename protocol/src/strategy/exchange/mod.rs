@@ -11,7 +11,7 @@ pub(crate) mod cleanup_health;
 mod keep;
 pub mod replica;
 pub(super) mod statements;
-pub(crate) mod step;
+pub mod step;
 
 use crate::authority::Now;
 use crate::observation::members::MembersAnswer;

@@ -17,7 +17,7 @@ mod withdraw;
 
 pub(crate) use withdraw::withdrawn;
 
-use crate::authority::local::{Local, LocalOrder, LocalOutcome, SyncAsk};
+use crate::authority::local::{LocalOrder, LocalOutcome, SyncAsk};
 use crate::authority::{Now, Write};
 use crate::observation::generation::{GenerationIdentity, TableFact};
 use crate::observation::inventory::Member;
@@ -25,6 +25,7 @@ use crate::observation::members::MembersAnswer;
 use crate::observation::partitions::{PartitionAnswer, PartitionAsk, Replica};
 use crate::observation::unread::read_failures;
 use crate::record::{FullRecord, Group, Partial, PartialStep, VerdictNote};
+use crate::sql::local::Local;
 use crate::sql::parse::TableName;
 use crate::strategy::exchange::classify::{Cause, Classification};
 use crate::strategy::exchange::replica::{MemberState, member_states};

@@ -3,12 +3,13 @@
 use super::evidence::Question;
 use super::{BATCH, BY_HAND, Groups, Replacement, Stop, Write, identity, lagging};
 use crate::admission::partitions::shown;
-use crate::authority::local::{Local, LocalOutcome};
+use crate::authority::local::LocalOutcome;
 use crate::observation::inventory::Member;
 use crate::observation::members::MembersAnswer;
 use crate::observation::partitions::Replica;
 use crate::observation::queue::{QueueDoubt, Receipt};
 use crate::record::{Group, Mark, Partial, PartialStep};
+use crate::sql::local::Local;
 use crate::strategy::exchange::classify::{Cause, Classification};
 use crate::types::code::ErrorCode;
 use crate::types::phase::Phase;

@@ -5,11 +5,12 @@
 
 use super::replace::mark;
 use super::{Groups, Replacement, Stop, Write, identity};
-use crate::authority::local::{Local, LocalOutcome};
+use crate::authority::local::LocalOutcome;
 use crate::observation::inventory::Member;
 use crate::observation::members::MembersAnswer;
 use crate::observation::partitions::unsettled;
 use crate::record::{Partial, PartialStep, Twin};
+use crate::sql::local::Local;
 use crate::strategy::exchange::classify::Classification;
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;

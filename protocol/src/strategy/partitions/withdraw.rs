@@ -1,10 +1,10 @@
 //! T-4: an operation that has changed nothing and cannot succeed drops its twin and ends, which frees the target.
 
 use super::{Groups, Replacement, Stop, Write, identity};
-use crate::authority::local::Local;
 use crate::observation::inventory::Member;
 use crate::observation::members::MembersAnswer;
 use crate::record::{FullRecord, Partial, PartialStep, Twin};
+use crate::sql::local::Local;
 use crate::strategy::exchange::classify::Classification;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;

@@ -8,18 +8,19 @@ use crate::support::run::until_end;
 use crate::support::verdicts::slot_name;
 use crate::support::world::{Execution, World};
 use futures::executor::block_on;
-use publication_protocol::activity::ActivityAnswer;
-use publication_protocol::adjudicate::{self, Outcome};
 use publication_protocol::admission::Terms;
+use publication_protocol::admission::activity::ActivityAnswer;
+use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
+use publication_protocol::driver::intent::Intent;
+use publication_protocol::driver::ports::Catalog;
+use publication_protocol::driver::publisher::{Ports, Request, reconcile};
 use publication_protocol::driver::upkeep::{self, Upkeep};
+use publication_protocol::driver::verdict::{self, Outcome};
 use publication_protocol::driver::{End, Memory, ObjectState, Report, Tracker};
-use publication_protocol::identity::Names;
-use publication_protocol::intent::Intent;
-use publication_protocol::ports::{Catalog, MembersAnswer, MembersAsk};
-use publication_protocol::preflight::{PreflightAnswer, PreflightAsk};
-use publication_protocol::publisher::{Ports, Request, reconcile};
+use publication_protocol::observation::members::{MembersAnswer, MembersAsk};
 use publication_protocol::receipt::{Scene, of_extended, verify_extended};
 use publication_protocol::record::{Extension, Placement, Record, Retention, VersionedRow};
+use publication_protocol::types::identity::Names;
 use publication_protocol::verdict::{Decision, Verdict};
 
 pub const SECOND: &str = "t__pub_2";
@@ -154,7 +155,7 @@ pub fn exchanged_on(world: &World, members: &[u32]) -> Report {
 
 pub fn decide(world: &World, decision: Decision, quoted: Option<&Report>) -> Outcome {
     let worker = Worker::new(world);
-    let ports = adjudicate::Ports {
+    let ports = verdict::Ports {
         control: &worker,
         catalog: &worker,
         ddl: &worker,
@@ -162,11 +163,11 @@ pub fn decide(world: &World, decision: Decision, quoted: Option<&Report>) -> Out
         environment: &worker,
     };
     let (name, mut memory) = (slot_name(), Memory::default());
-    let looked = block_on(adjudicate::look_extended(&name, build::DEADLINES, &mut memory, &ports));
+    let looked = block_on(verdict::look_extended(&name, build::DEADLINES, &mut memory, &ports));
     let (afresh, _) = looked.expect("everybody answers").expect("a record");
     let evidence = quoted.map_or_else(|| afresh.digest(), |report| report.evidence.expect("evidence"));
     let verdict = Verdict { uid: "v".into(), operation: afresh.slot.record.operation, decision, evidence };
-    block_on(adjudicate::pass_extended(&name, &verdict, build::DEADLINES, &mut memory, &ports)).0
+    block_on(verdict::pass_extended(&name, &verdict, build::DEADLINES, &mut memory, &ports)).0
 }
 
 pub fn keep_up(world: &World) -> Report {

@@ -12,7 +12,7 @@ use crate::cluster_access::scopes;
 use crate::presentation::text::screen;
 use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use kube::api::PostParams;
-use publication_protocol::preflight::rights::DatabaseScope;
+use publication_protocol::admission::preflight::rights::DatabaseScope;
 use serde_json::json;
 
 pub(super) struct Plan<'a> {

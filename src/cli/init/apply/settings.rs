@@ -8,7 +8,7 @@ use crate::cli::init::login::is_loopback;
 use crate::cli::installer::Installer;
 use crate::clickhouse::catalog::survey::Survey;
 use futures::future::try_join_all;
-use publication_protocol::unstable::server_error::ACCESS_DENIED;
+use publication_protocol::types::server_error::ACCESS_DENIED;
 use std::collections::BTreeSet;
 
 const NO_ELEMENTS_IN_CONFIG: u32 = 139;

@@ -10,8 +10,8 @@ use crate::cli::password::random_text;
 use crate::cli::request_grants::role;
 use base64::Engine as _;
 use k8s_openapi::api::core::v1::Secret;
-use publication_protocol::quoting::{identifier, literal};
-use publication_protocol::unstable::server_error::{ACCESS_DENIED, AUTHENTICATION_FAILED};
+use publication_protocol::sql::quoting::{identifier, literal};
+use publication_protocol::types::server_error::{ACCESS_DENIED, AUTHENTICATION_FAILED};
 use serde_json::json;
 
 /// The kinds of user directory that SQL can write to.

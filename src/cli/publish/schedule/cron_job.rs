@@ -9,7 +9,7 @@ use crate::cli::output::{Format, note, put, tell};
 use crate::cli::publish::Args;
 use crate::cli::publish::connection::PASSWORD_VARIABLE;
 use crate::cli::submit::labelled;
-use publication_protocol::canonical::Canonical;
+use publication_protocol::types::canonical::Canonical;
 use serde_json::{Value, json};
 
 /// Kubernetes adds 11 characters for the name of a Job.

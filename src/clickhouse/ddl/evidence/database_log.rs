@@ -1,5 +1,5 @@
 //! P-6: DDL evidence from the log of a `Replicated` database, through `system.zookeeper`. This only fetches nodes:
-//! [`publication_protocol::database`] says what they prove.
+//! [`publication_protocol::observation::database`] says what they prove.
 
 use super::another_server_may_answer;
 use crate::clickhouse::rows::{DatabaseDefinitionRow, KeeperNodeRow, LogEntryRow, NameRow};
@@ -8,12 +8,12 @@ use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::ask::From;
 use crate::clickhouse::transport::connection::Connection;
 use futures::future::join_all;
-use publication_protocol::database::{
+use publication_protocol::observation::database::{
     DatabaseAnswer, DatabaseAsk, DatabaseLog, DatabaseReplica, DatabaseRow, LocalDatabase, LogEntries,
     LogEntry,
 };
-use publication_protocol::identity::ServerUuid;
-use publication_protocol::ports::ReadFailure;
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::types::identity::ServerUuid;
 use std::collections::BTreeSet;
 
 /// Asks every member what it has under the name, and then one of them for the nodes in Keeper.

@@ -9,11 +9,11 @@ mod queue_table;
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
 use keeper::{At, KeeperQueue};
-use publication_protocol::identity::{CorrelationToken, ServerUuid};
-use publication_protocol::ports::ReadFailure;
-use publication_protocol::preflight::Backlog;
-use publication_protocol::queue::QueueRow;
-use publication_protocol::unstable::server_error::SYNTAX_ERROR;
+use publication_protocol::observation::backlog::Backlog;
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::queue::QueueRow;
+use publication_protocol::types::identity::{CorrelationToken, ServerUuid};
+use publication_protocol::types::server_error::SYNTAX_ERROR;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Which of the operator's entries to read.

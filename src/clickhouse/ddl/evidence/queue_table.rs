@@ -7,9 +7,9 @@ use crate::clickhouse::rows::{BacklogRow, DdlQueueRow};
 use crate::clickhouse::sql;
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
-use publication_protocol::ports::ReadFailure;
-use publication_protocol::preflight::{Backlog, EntryState};
-use publication_protocol::queue::{ExceptionText, QueueRow};
+use publication_protocol::observation::backlog::{Backlog, EntryState};
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::queue::{ExceptionText, QueueRow};
 
 /// One row for each entry and host. It gives all or fails, because the protocol takes a missing row for a missing entry.
 pub(super) async fn entries(

@@ -5,8 +5,13 @@ use super::filter::{is_copied, prewhere};
 use super::keys::list;
 use super::shards::taken_rows;
 use crate::clickhouse::sql::{literal, literals, table};
-use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::rebuild::{Chunk, Ends, Family, Feed, Method, Ranges, Side, Slice, Unit};
+use publication_protocol::observation::parts::Ends;
+use publication_protocol::rebuild::chunk::{Chunk, Ranges, Slice};
+use publication_protocol::rebuild::feed::Feed;
+use publication_protocol::rebuild::method::Method;
+use publication_protocol::rebuild::side::{Family, Side};
+use publication_protocol::rebuild::unit::Unit;
+use publication_protocol::sql::parse::TableName;
 use std::ops::Range;
 
 // Unlike `splitByChar`, `extract` keeps `_part` LowCardinality, so it does not run for each row.

@@ -2,7 +2,8 @@
 
 use super::filter::is_copied;
 use crate::clickhouse::sql::table;
-use publication_protocol::unstable::rebuild::{Expiry, Method};
+use publication_protocol::rebuild::method::Method;
+use publication_protocol::rebuild::side::Expiry;
 
 /// The condition for the rows that a rule ever deletes. A deadline of 0 means never, and a DateTime ends in 2106.
 pub(super) fn applies(Expiry { at, condition }: &Expiry) -> String {

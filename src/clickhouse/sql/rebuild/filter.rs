@@ -1,7 +1,7 @@
 //! Y-18: the SQL of a filter. No index may judge it, because servers skip matching rows for some conditions, such as `NOT match(…)`.
 //! It stands in PREWHERE instead, so that only its own columns are read where no row matches.
 
-use publication_protocol::unstable::rebuild::Method;
+use publication_protocol::rebuild::method::Method;
 
 /// It is 1 for a row that matches, and otherwise 0.
 pub(super) fn matches(method: &Method) -> Option<String> {

@@ -2,10 +2,13 @@
 
 use super::shards::belongs_to;
 use crate::clickhouse::sql::{hashable, identifier, literal};
-use publication_protocol::identity::ServerUuid;
-use publication_protocol::unstable::data_type::Type;
-use publication_protocol::unstable::rebuild::{Column, Inserted, Method, Sharding, Source};
-use publication_protocol::unstable::values::canonical;
+use publication_protocol::rebuild::column::Column;
+use publication_protocol::rebuild::mapping::{Inserted, Source};
+use publication_protocol::rebuild::method::Method;
+use publication_protocol::rebuild::sharding::Sharding;
+use publication_protocol::sql::data_type::Type;
+use publication_protocol::sql::values::canonical;
+use publication_protocol::types::identity::ServerUuid;
 
 /// Of a row of the target, as the candidate would store it. Defaults are left out, because they may differ each time.
 pub(super) fn old_hash(method: &Method) -> String {

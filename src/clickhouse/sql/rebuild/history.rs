@@ -6,7 +6,11 @@ use super::filter::{is_copied, prewhere};
 use super::keys::{Rows, list, lists};
 use super::shards::{end_of_partition, on_all};
 use crate::clickhouse::sql::{literals, table};
-use publication_protocol::unstable::rebuild::{Across, Both, History, Keys, Loss, Method, Ranges, Total};
+use publication_protocol::observation::rebuild::Both;
+use publication_protocol::rebuild::chunk::{Across, Ranges};
+use publication_protocol::rebuild::division::Keys;
+use publication_protocol::rebuild::history::{History, Loss, Total};
+use publication_protocol::rebuild::method::Method;
 use std::ops::Range;
 
 /// A row that expires this soon may be gone from one of the tables.

@@ -3,9 +3,9 @@
 use super::{among, policies};
 use crate::clickhouse::sql::activity::{HEAD, called};
 use crate::clickhouse::sql::{Inner, Sql, literal, preflight};
-use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::rebuild::Mark;
-use publication_protocol::unstable::server_error::{
+use publication_protocol::sql::marks::Mark;
+use publication_protocol::sql::parse::TableName;
+use publication_protocol::types::server_error::{
     QUERY_SLOT_ACQUISITION_TIMEOUT, SERVER_OVERLOADED, TABLE_UUID_MISMATCH, TOO_MANY_PARTS,
     TOO_MANY_SIMULTANEOUS_QUERIES,
 };

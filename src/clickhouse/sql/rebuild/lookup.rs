@@ -5,9 +5,12 @@ use super::keys::{Rows, copied_rows, faults, faulty, lists, select, wraps};
 use super::rows::FOUND;
 use super::shards::end_of_partition;
 use crate::clickhouse::sql::table;
-use publication_protocol::unstable::rebuild::{
-    ByShard, Ends, Keys, Lookup, Method, NarrowSum, Ranges, Search,
-};
+use publication_protocol::observation::parts::Ends;
+use publication_protocol::rebuild::chunk::{ByShard, Ranges};
+use publication_protocol::rebuild::division::Keys;
+use publication_protocol::rebuild::lookup::{Lookup, Search};
+use publication_protocol::rebuild::method::Method;
+use publication_protocol::rebuild::narrow_sum::NarrowSum;
 
 /// These say what a row shows about the copied rows of its old key. The highest of a key counts.
 const UNCOPIED: u8 = 0;

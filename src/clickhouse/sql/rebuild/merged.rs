@@ -11,10 +11,14 @@ use super::ranges::{in_partitions, in_range};
 use super::shards::{arrives_last, belongs_to, everywhere, watermark};
 use super::sums::{OldPartition, finalized, readings, stored_rows};
 use crate::clickhouse::sql::{Sql, hashable, identifier, literal};
-use publication_protocol::unstable::rebuild::{
-    Aggregate, Content, Ends, Family, KeyRange, Keys, Merging, Method, Side, Unit,
-};
-use publication_protocol::unstable::values::canonical;
+use publication_protocol::driver::rebuild::port::Merging;
+use publication_protocol::observation::parts::Ends;
+use publication_protocol::rebuild::criteria::{Aggregate, Content};
+use publication_protocol::rebuild::division::{KeyRange, Keys};
+use publication_protocol::rebuild::method::Method;
+use publication_protocol::rebuild::side::{Family, Side};
+use publication_protocol::rebuild::unit::Unit;
+use publication_protocol::sql::values::canonical;
 
 /// These stand in place of a hash. A merge may remove the first kind of row at any time, and a TTL the second.
 const REMOVABLE: u64 = 0;

@@ -23,8 +23,10 @@ pub(crate) use blocks::late_rows;
 pub(in crate::clickhouse) use keys::listing;
 
 use super::{Inner, OWN_DATABASES, Sql, literal, literals, table};
-use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::rebuild::{Background, Mark, NewTable, QUERY_PREFIX, SnapshotRequest};
+use publication_protocol::driver::rebuild::port::{Background, NewTable, QUERY_PREFIX};
+use publication_protocol::observation::rebuild::SnapshotRequest;
+use publication_protocol::sql::marks::Mark;
+use publication_protocol::sql::parse::TableName;
 
 /// The fields of a `Part`.
 const PART: &str = "toUInt64(modification_time), (name, partition_id, min_block_number, max_block_number, rows, data_uncompressed_bytes, \

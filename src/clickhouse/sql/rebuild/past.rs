@@ -1,8 +1,8 @@
 //! Y-13: the reads that show whether the source of a view has lost rows, and whether the target existed by then.
 
 use crate::clickhouse::sql::{Inner, literal};
-use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::rebuild::Table;
+use publication_protocol::observation::rebuild::Table;
+use publication_protocol::sql::parse::TableName;
 
 /// The time of the view's definition, and the source's mutations. For replicated tables, also the creation of the target's node in
 /// Keeper, and the source's partitions there. A partition with an uncommitted block is left out, because its first part may be missing.

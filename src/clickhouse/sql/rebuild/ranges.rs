@@ -2,7 +2,8 @@
 
 use super::shards::everywhere;
 use crate::clickhouse::sql::{literal, literals};
-use publication_protocol::unstable::rebuild::{Border, KeyRange, Method};
+use publication_protocol::rebuild::division::{Border, KeyRange};
+use publication_protocol::rebuild::method::Method;
 use std::collections::BTreeSet;
 
 /// Every value of these types is either below a border or not. That does not hold for NULL and NaN.

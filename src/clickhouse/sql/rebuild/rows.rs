@@ -9,13 +9,15 @@ use super::sums::for_the_ledger;
 use super::{expiry, history, keys, lookup, ranges, storage};
 use crate::clickhouse::conversion::Conversion;
 use crate::clickhouse::sql::{Sql, identifier, literal, literals, table};
-use publication_protocol::identity::ServerUuid;
-use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::rebuild::{
-    Chunk, Deletion, Inserted, Method, QUERY_PREFIX, Question, Sharding, Source,
-};
-use publication_protocol::unstable::server_error::{MISFIT, TIMEOUT_EXCEEDED};
-use publication_protocol::unstable::values::{canonical, cast};
+use publication_protocol::driver::rebuild::port::{Deletion, QUERY_PREFIX, Question};
+use publication_protocol::rebuild::chunk::Chunk;
+use publication_protocol::rebuild::mapping::{Inserted, Source};
+use publication_protocol::rebuild::method::Method;
+use publication_protocol::rebuild::sharding::Sharding;
+use publication_protocol::sql::parse::TableName;
+use publication_protocol::sql::values::{canonical, cast};
+use publication_protocol::types::identity::ServerUuid;
+use publication_protocol::types::server_error::{MISFIT, TIMEOUT_EXCEEDED};
 use std::collections::BTreeSet;
 
 /// The columns of an answer that only says whether there is a row.

@@ -5,8 +5,11 @@ use super::hashes::{key_values, sharding_key};
 use super::keys::{Rows, list};
 use crate::clickhouse::sql::distribution::remainder;
 use crate::clickhouse::sql::{literals, table};
-use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::rebuild::{ByShard, Chunk, Keys, MOVING, Method, Pass};
+use publication_protocol::rebuild::chunk::{ByShard, Chunk};
+use publication_protocol::rebuild::division::Keys;
+use publication_protocol::rebuild::method::{Method, Pass};
+use publication_protocol::rebuild::sources::MOVING;
+use publication_protocol::sql::parse::TableName;
 use std::fmt::Display;
 
 /// The table on one replica of each shard.

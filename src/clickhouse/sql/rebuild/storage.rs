@@ -6,9 +6,11 @@ use super::filter::{is_copied, matches, prewhere};
 use super::ranges::in_partitions;
 use crate::clickhouse::sql::aftermath::drop_limit;
 use crate::clickhouse::sql::{Inner, Sql, literal, literals, table};
-use publication_protocol::identity::Names;
-use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::rebuild::{Method, PART_LIMITS, RowFate};
+use publication_protocol::driver::rebuild::port::RowFate;
+use publication_protocol::rebuild::crowding::PART_LIMITS;
+use publication_protocol::rebuild::method::Method;
+use publication_protocol::sql::parse::TableName;
+use publication_protocol::types::identity::Names;
 use std::collections::BTreeSet;
 
 /// A partition with fewer parts than these may never merge.

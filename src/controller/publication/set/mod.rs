@@ -16,10 +16,10 @@ use crate::kubernetes::writes::Version;
 use futures::TryFutureExt;
 use kube::runtime::controller::Action;
 use kube::{Api, ResourceExt};
+use publication_protocol::driver::ports::Environment;
 use publication_protocol::driver::set::SetTracker;
 use publication_protocol::driver::{Conclusion, End, Report};
-use publication_protocol::finding::Finding;
-use publication_protocol::ports::Environment;
+use publication_protocol::types::finding::Finding;
 use std::sync::Arc;
 use tracing::{Instrument, error_span};
 

@@ -11,13 +11,13 @@ use crate::environment::{System, kube_now, now};
 use crate::kubernetes::writes::apply_status_over;
 use crate::telemetry::metered::Metered;
 use kube::ResourceExt;
+use publication_protocol::driver::ports::{Environment, Owners};
+use publication_protocol::driver::publisher::Ports;
 use publication_protocol::driver::set::{SetConclusion, SetTracker, reconcile};
-use publication_protocol::finding::Finding;
-use publication_protocol::identity::RootId;
-use publication_protocol::phase::Phase;
-use publication_protocol::ports::{Environment, Owners};
-use publication_protocol::publisher::Ports;
 use publication_protocol::record::Owner;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::identity::RootId;
+use publication_protocol::types::phase::Phase;
 use std::sync::Arc;
 
 /// Runs one pass, and keeps what it leaves to the next one.

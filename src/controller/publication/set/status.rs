@@ -8,9 +8,9 @@ use crate::controller::publication::status::{self, Facts};
 use crate::kubernetes::findings::joined;
 use crate::kubernetes::room::{Room, bytes};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
-use publication_protocol::canonical::Digest;
 use publication_protocol::driver::Report;
-use publication_protocol::identity::RootId;
+use publication_protocol::types::canonical::Digest;
+use publication_protocol::types::identity::RootId;
 
 /// Above this size the rows list only the replicas that have something to say.
 const ROWS_BYTES_MAX: usize = 256 * 1024;

@@ -1,12 +1,12 @@
 use super::*;
 use crate::api::set_tables::tests::set;
 use crate::build::record_in;
-use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::End;
-use publication_protocol::finding::Finding;
-use publication_protocol::phase::Phase;
 use publication_protocol::record::Slot;
-use publication_protocol::replica::MemberState;
+use publication_protocol::strategy::exchange::replica::MemberState;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::phase::Phase;
 use serde_json::{Value, json};
 
 fn holding(phase: Phase, end: End, state: &MemberState) -> Report {

@@ -5,9 +5,9 @@ use crate::api::ClusterPublicationStatus;
 use crate::kubernetes::audit;
 use crate::kubernetes::conditions::cut;
 use crate::kubernetes::room::Room;
-use publication_protocol::code::ErrorCode;
-use publication_protocol::phase::Phase;
 use publication_protocol::record::Checked;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::phase::Phase;
 use std::collections::BTreeMap;
 
 /// These end a pass without an audit when earlier results no longer hold.

@@ -8,17 +8,16 @@ use crate::api::{
     StatementResult, StatementStatus,
 };
 use crate::kubernetes::conditions::cut;
-use publication_protocol::classify::QueueSummary;
 use publication_protocol::driver::Report;
-use publication_protocol::generation::GenerationIdentity;
-use publication_protocol::identity::{Action, ServerUuid};
-use publication_protocol::inventory::Member;
-use publication_protocol::phase::Phase;
-use publication_protocol::queue::{HostResult, QueueView};
-use publication_protocol::record::{Dispatch, Extension, Record, Slot};
-use publication_protocol::repair::Direction;
-use publication_protocol::replica::MemberState;
-use publication_protocol::unstable::Listed;
+use publication_protocol::driver::recreated::Listed;
+use publication_protocol::observation::generation::GenerationIdentity;
+use publication_protocol::observation::inventory::Member;
+use publication_protocol::observation::queue::{HostResult, QueueView};
+use publication_protocol::record::{Direction, Dispatch, Extension, Record, Slot};
+use publication_protocol::strategy::exchange::classify::QueueSummary;
+use publication_protocol::strategy::exchange::replica::MemberState;
+use publication_protocol::types::identity::{Action, ServerUuid};
+use publication_protocol::types::phase::Phase;
 use std::collections::BTreeMap;
 
 /// What the slot says.

@@ -19,12 +19,12 @@ use crate::kubernetes::findings::{remedy, told};
 use crate::kubernetes::room::{Room, fitted};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use publication_protocol::admission::checks::Audit;
+use publication_protocol::driver::recreated::Listed;
 use publication_protocol::driver::{End, Report, RetryStatus, WaitedFor};
-use publication_protocol::finding::Finding;
-use publication_protocol::identity::RootId;
-use publication_protocol::phase::Phase;
 use publication_protocol::record::Extension;
-use publication_protocol::unstable::Listed;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::identity::RootId;
+use publication_protocol::types::phase::Phase;
 
 /// What a pass, or a refusal before it, says.
 #[derive(Debug, Clone)]

@@ -3,8 +3,8 @@
 use crate::api::{ClusterPublicationStatus, Word};
 use publication_protocol::admission::partitions::shown;
 use publication_protocol::driver::Report;
-use publication_protocol::phase::Phase;
 use publication_protocol::record::{Extension, Record};
+use publication_protocol::types::phase::Phase;
 
 /// A list of partition ids that always fits into a status.
 const SHORT_LIST_BYTES: usize = 512;

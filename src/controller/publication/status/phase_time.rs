@@ -3,10 +3,10 @@
 //! A phase counts where it is left, once. Its beginning is what this process wrote itself, or what the record says of it;
 //! where neither knows, nothing is counted.
 
-use publication_protocol::canonical::Digest;
 use publication_protocol::driver::Report;
-use publication_protocol::phase::Phase;
 use publication_protocol::record::Record;
+use publication_protocol::types::canonical::Digest;
+use publication_protocol::types::phase::Phase;
 
 /// The phase that an operation is in, and since when.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

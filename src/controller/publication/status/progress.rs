@@ -1,7 +1,7 @@
 //! What a status says while the operator waits for a statement and nothing is wrong.
 
 use publication_protocol::driver::{End, Report};
-use publication_protocol::phase::Phase;
+use publication_protocol::types::phase::Phase;
 
 /// The step that the publication is waiting in; empty before the first statement.
 pub(crate) fn step(report: &Report) -> &'static str {

@@ -9,13 +9,13 @@ use crate::kubernetes::conditions::{Conditions, cut, is_true};
 use crate::kubernetes::findings::{joined, told};
 use crate::kubernetes::room::Room;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
-use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::{End, Held};
-use publication_protocol::finding::{Finding, Severity};
-use publication_protocol::inventory::member_label;
-use publication_protocol::phase::Phase;
+use publication_protocol::observation::inventory::member_label;
 use publication_protocol::record::{Dispatch, Record};
-use publication_protocol::replica::MemberState;
+use publication_protocol::strategy::exchange::replica::MemberState;
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::finding::{Finding, Severity};
+use publication_protocol::types::phase::Phase;
 
 /// Stands before what is said of a deleted object.
 const UNRESOLVED: &str = "the deletion is blocked: ";
@@ -343,7 +343,7 @@ fn outcomes(record: &Record, facts: &Facts<'_>, room: Room) -> String {
     if states.is_empty() {
         return String::new();
     }
-    let one = |m: &publication_protocol::inventory::Member| {
+    let one = |m: &publication_protocol::observation::inventory::Member| {
         let state = states.get(&m.server_uuid).unwrap_or(&MemberState::Unobserved);
         let shard = record.payload.inventory.is_sharded().then_some(m.shard);
         format!("{} {}", member_label(&cut(&m.host, room.host), m.port, shard, m.replica), state.as_str())

@@ -1,13 +1,12 @@
 use super::*;
 use crate::build::{self, account, dispatched, inventory, prepared, record_in};
 use crate::controller::publication::status::project;
-use publication_protocol::canonical::Digest;
 use publication_protocol::driver::Report;
-use publication_protocol::finding::Finding;
-use publication_protocol::identity::Action;
-use publication_protocol::queue::QueueView;
-use publication_protocol::queue::{Binding, Receipt};
+use publication_protocol::observation::queue::{Binding, QueueView, Receipt};
 use publication_protocol::record::{Slot, VerdictNote};
+use publication_protocol::types::canonical::Digest;
+use publication_protocol::types::finding::Finding;
+use publication_protocol::types::identity::Action;
 use std::collections::BTreeMap;
 
 fn report(end: End) -> Report {
@@ -50,7 +49,7 @@ fn message(status: &ClusterPublicationStatus, kind: &str) -> String {
 const UNKNOWN: (&str, &str) = ("Unknown", "NotReached");
 
 fn refused(finding: Finding) -> ClusterPublicationStatus {
-    let end = if finding.severity == publication_protocol::finding::Severity::Wait {
+    let end = if finding.severity == publication_protocol::types::finding::Severity::Wait {
         End::Waiting
     } else {
         End::Stalled
@@ -110,7 +109,7 @@ fn who_waits_or_is_blocked_says_why_in_ready() {
 // proves: F
 #[test]
 fn what_the_members_were_stays_told_while_the_record_cannot_be_read() {
-    use publication_protocol::classify::Classification;
+    use publication_protocol::strategy::exchange::classify::Classification;
     let mixed =
         of(record_in(Phase::InProgress, 2), End::Stalled, [MemberState::Committed, MemberState::Pending]);
     let seen = first(&Report { class: Some(Classification::PartialTerminal), ..mixed });

@@ -3,11 +3,11 @@
 
 use crate::api::{MESSAGE_BYTES_MAX, Reason};
 use crate::kubernetes::conditions::cut;
-use publication_protocol::classify::Classification;
-use publication_protocol::diagnose::{Stuck, StuckCause};
 use publication_protocol::driver::Report;
-use publication_protocol::identity::ServerUuid;
-use publication_protocol::unstable::FindingCause;
+use publication_protocol::driver::diagnose::{Stuck, StuckCause};
+use publication_protocol::strategy::exchange::classify::Classification;
+use publication_protocol::types::cause::FindingCause;
+use publication_protocol::types::identity::ServerUuid;
 
 /// What an unknown or blocked class rests on, else why the statement does not progress, or what a rebuild must do first.
 pub(crate) fn cause(report: &Report) -> Option<&'static str> {

@@ -7,16 +7,16 @@ use publication_e2e::error::Context;
 use publication_e2e::manifests::CONTROL_DATABASE;
 use publication_e2e::workdir::WorkDir;
 use publication_e2e::zookeeper::ZooKeeper;
-use publication_operator::clickhouse::probe::probe;
+use publication_operator::clickhouse::catalog::probe::probe;
 use publication_operator::clickhouse::{
     Authority, BootstrapOutcome, Connection, ConnectionSpec, DistributedDdl, Endpoint, Timeouts, TlsMaterial,
 };
+use publication_protocol::authority::control_table::FacadeBinding;
 use publication_protocol::authority::{Mutation, Now};
-use publication_protocol::canonical::Digest;
-use publication_protocol::facade::FacadeBinding;
-use publication_protocol::identity::{Action, CorrelationToken, Random, RootId};
-use publication_protocol::inventory::{Inventory, MemberView};
-use publication_protocol::ports::ControlTable;
+use publication_protocol::driver::ports::ControlTable;
+use publication_protocol::observation::inventory::{Inventory, MemberView};
+use publication_protocol::types::canonical::Digest;
+use publication_protocol::types::identity::{Action, CorrelationToken, Random, RootId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,8 +1,8 @@
 //! C-11, Q-1: whether the object that holds the Keeper record is gone.
 
 use super::{ownership, placement, upkeep};
-use crate::driver::placement::Goal;
 use crate::driver::publication::{Pass, PortCall, Stage, Then, Tick};
+use crate::placement::Goal;
 use crate::record::{FullRecord, FullSlot, Orderer};
 use crate::types::identity::FenceToken;
 use crate::types::limits::SET_STANDSTILL_MS;

@@ -3,13 +3,14 @@
 //! A candidate that is not on exactly the holders is brought there by a transition, before the publication takes the record.
 
 use super::moving;
-use crate::admission::read_failures;
-use crate::driver::placement::{Goal, Outcome, Request, State};
+use crate::driver::placement::{Outcome, Request, State};
 use crate::driver::publication::admit::owner::AskingOwner;
 use crate::driver::publication::{End, Pass, PortAnswer, PortCall, Requeue, Stage, Then, Tick};
 use crate::driver::verdict::SlotName;
 use crate::observation::inventory::Member;
 use crate::observation::members::MembersAnswer;
+use crate::observation::unread::read_failures;
+use crate::placement::Goal;
 use crate::record::{FullRecord, FullSlot};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;

@@ -1,8 +1,8 @@
 //! The queue's nodes in Keeper, and the rows that `system.distributed_ddl_queue` shows for them.
 
 use crate::clickhouse::rows::rows;
-use publication_protocol::queue::{ExceptionText, QueueRow};
-use publication_protocol::sqltext::parse_statement;
+use publication_protocol::observation::queue::{ExceptionText, QueueRow};
+use publication_protocol::sql::parse::parse_statement;
 
 rows! {
     /// [`crate::clickhouse::sql::queue_window`] and its like. `text` is a wanted entry's text, or a result's code.

@@ -1,7 +1,7 @@
 use super::index::Index;
 use super::index::Reach::{NextDecade, NextEntry};
 use super::nodes::{Entry, HostResult, Nodes};
-use publication_protocol::queue::{HostResult as Judged, host_result};
+use publication_protocol::observation::queue::{HostResult as Judged, host_result};
 
 const TEXT: &str = "version: 5\nquery: EXCHANGE TABLES d.`it\\'s` AND d.u ON CLUSTER main\n\
     hosts: ['ch%2D0%2Esvc:9000','%3A%3A1:9001']\ninitiator: a:9000\nsettings: log_comment = 'ours'\n";
