@@ -123,13 +123,16 @@ async fn writers_are_held_once_the_rights_for_workloads_are_granted() {
     ];
     bed.env.control_plane.kubectl(patch).await.unwrap();
     let printed = bed.command(&["grants", "--cluster", CLUSTER_OBJECT, "-n", PLATFORM]).await;
-    bed.run_all(&Vec::from_iter(printed.lines().filter(|line| line.starts_with("CREATE")))).await;
+    // The engine is restarted after a GRANT, and does not load the workloads that it has stored.
+    let printed = printed.replace(" IF NOT EXISTS", "").replace("\nCREATE ", "\nCREATE OR REPLACE ");
+    let workloads = Vec::from_iter(printed.lines().filter(|line| line.starts_with("CREATE")));
     bed.run_all(&[
         "GRANT CREATE, DROP, SYSTEM ON *.* TO publisher",
         "CREATE TABLE shop.events ENGINE = MergeTree ORDER BY id AS SELECT number AS id FROM numbers(10)",
         "CREATE TABLE shop.events__pub_new (id UInt64) ENGINE = MergeTree ORDER BY tuple()",
     ])
     .await;
+    bed.run_all(&workloads).await;
     let includes =
         "SELECT parent_group = 'CREATE' FROM system.privileges WHERE privilege = 'CREATE WORKLOAD'";
     if bed.sql(includes).await == "0" {
@@ -142,6 +145,7 @@ async fn writers_are_held_once_the_rights_for_workloads_are_granted() {
         bed.env.control_plane.wait_gone(Kind::Rebuild, SHOP, "events", WITHIN).await.unwrap();
     }
     bed.grant(&[]).await;
+    bed.run_all(&workloads).await;
     let status = bed.apply_rebuild("events", &json!({})).await;
     assert_eq!(status["outcome"], "Succeeded", "{status}");
     let closings = bed.env.records().into_iter().filter(|it| it.statement.text.contains("per_second = 0."));

@@ -175,7 +175,7 @@ impl Content {
     }
 
     fn left_out<'a>(&self, table: &'a Side, is_copied: impl Fn(&Column) -> bool) -> Vec<&'a Column> {
-        let identity = unsorted_identity(table);
+        let identity = table.identity();
         let is_key =
             |it: &Column| table.merges_rows() && table.follows_from(&identifier(&it.name), &identity);
         let is_compared = |column: &Column| match self {
@@ -223,12 +223,8 @@ fn rounding_error(column: &Column) -> u32 {
 /// Whether rows with the same keys always expire together under these TTL rules. Otherwise a merge can change when a summed value
 /// expires.
 fn expires_by_key(table: &Side, rules: &[Expiry]) -> bool {
-    let identity = unsorted_identity(table);
+    let identity = table.identity();
     rules.iter().flat_map(|it| [&it.at, &it.condition]).all(|it| table.follows_from(it, &identity))
-}
-
-fn unsorted_identity(table: &Side) -> Vec<String> {
-    table.identity().iter().map(|it| it.trim_end_matches(" DESC").to_owned()).collect()
 }
 
 /// Gives the table's keys as SQL for hashing. A float key of -0 becomes 0, because merges treat the two as equal and a sparse part
@@ -238,7 +234,7 @@ fn hashed_identity(table: &Side) -> Vec<String> {
         Some(column) if has_floats(&column.data_type) => canonical(&element, &column.data_type),
         _ => element,
     };
-    unsorted_identity(table).into_iter().map(hashed).collect()
+    table.identity().into_iter().map(hashed).collect()
 }
 
 /// Gives the TTL rules of both tables over the columns of each, and then those of the old table alone over the new table's columns. A

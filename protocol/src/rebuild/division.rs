@@ -110,8 +110,8 @@ impl Grouping {
 
 /// Gives the leading elements of the table's sorting key that are equal for all rows with the same `key`.
 pub(crate) fn leading_elements(table: &Side, key: &[String]) -> Vec<String> {
-    let is_shared = |it: &&String| !it.ends_with(" DESC") && table.follows_from(it, key);
-    table.sorting_key.iter().take(ELEMENTS_MAX).take_while(is_shared).cloned().collect()
+    let is_shared = |it: &&String| table.follows_from(it, key);
+    table.ascending_key().iter().take(ELEMENTS_MAX).take_while(is_shared).cloned().collect()
 }
 
 /// Like [`leading_elements`] for the old table, but stops at the first element whose columns the new table does not store unchanged.
@@ -131,7 +131,7 @@ fn is_stored_unchanged(inserted: &Inserted) -> bool {
 /// Like [`unchanged_elements`], but only as far as the new table's sorting key begins with the same elements. The primary indexes of
 /// both tables can find a range of these.
 pub(crate) fn common_elements(mapping: &Mapping, key: &[String]) -> Vec<String> {
-    let both = unchanged_elements(mapping, key).into_iter().zip(&mapping.new.sorting_key);
+    let both = unchanged_elements(mapping, key).into_iter().zip(mapping.new.ascending_key());
     both.take_while(|(old, new)| old == *new).map(|(old, _)| old).collect()
 }
 

@@ -56,7 +56,7 @@ pub(super) fn bind(expression: &str, mut values: Vec<(&str, String)>) -> String 
     format!("arrayMap(({names}) -> ({expression}), {arrays})[1]")
 }
 
-/// Says why the text is not a single SQL expression over one row, or gives `None` if it is one. Whether its functions are deterministic
+/// Says why the text is not a single SQL expression over these columns, or gives `None` if it is one. What its functions do
 /// is left for a server to judge.
 pub(super) fn objection(expression: &str, columns: &[Column]) -> Option<&'static str> {
     // Append a bracket to detect a trailing SQL comment, which would swallow whatever follows the expression in a statement.

@@ -35,7 +35,6 @@ pub(super) fn check(condition: &str, table: &Side) -> Result<(), Finding> {
         // The partition key is not allowed here, because a row that deletes or cancels another may be in a different partition.
         _ => (table.sorting_key.clone(), "the sorting key"),
     };
-    let key = Vec::from_iter(key.iter().map(|it| it.trim_end_matches(" DESC").to_owned()));
     let rest = render(&without_calls(&tokens, &key));
     let in_key = Vec::from_iter(key.iter().filter_map(|it| bare(it)));
     let Some(column) = reads(&rest, &table.columns).into_iter().find(|it| !in_key.contains(&it.name)) else {

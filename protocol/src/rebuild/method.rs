@@ -292,8 +292,8 @@ impl Method {
         self.variant.keeps_rows_in_place() && self.feed.is_none()
     }
 
-    /// Whether accepting the risk `UncheckedKeys` lets this rebuild skip checks of late rows. It cannot if whole partitions are copied
-    /// at once, because their old rows would go unchecked too.
+    /// Whether the risk `UncheckedKeys` can skip the scans of the keys for rows that arrive after the main copy. It cannot in a backfill
+    /// or a rebalance, or if whole partitions are copied at once, because earlier rows would go unscanned too.
     pub(crate) fn can_skip_scans(&self) -> bool {
         self.is_of_a_rebuild() && self.unit != Unit::Partition && !self.scans.is_empty()
     }
@@ -358,11 +358,9 @@ impl Method {
 
     /// The elements of the new table's sorting key, as SQL over a row of the old table.
     pub fn new_sorting_key(&self) -> Vec<String> {
-        let on_old = |element: &String| match element.strip_suffix(" DESC") {
-            Some(reversed) => self.mapping.on_old(reversed) + " DESC",
-            None => self.mapping.on_old(element),
-        };
-        self.mapping.new.sorting_key.iter().map(on_old).collect()
+        let new = &self.mapping.new;
+        let direction = |at: usize| if new.descending.contains(&at) { " DESC" } else { "" };
+        new.sorting_key.iter().enumerate().map(|(at, it)| self.mapping.on_old(it) + direction(at)).collect()
     }
 
     /// The elements of the candidate's partition key, as SQL over a row of the target.

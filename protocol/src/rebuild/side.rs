@@ -7,6 +7,7 @@ use crate::observation::rebuild::Table;
 use crate::sql::marks::settings;
 use crate::sql::parse::{TableName, Token, parenthesised, render, split_list, table_elements, tokenize};
 use crate::sql::quoting::identifier;
+use crate::sql::shape::Shape;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
@@ -59,6 +60,8 @@ pub struct Side {
     /// The engine's arguments, without the Keeper path and the replica name.
     pub(super) arguments: Vec<String>,
     pub(super) sorting_key: Vec<String>,
+    /// The positions in the sorting key that have `DESC`, which `system.tables.sorting_key` does not show.
+    pub(super) descending: Vec<usize>,
     pub(super) partition_key: Vec<String>,
     pub(super) expiry: Vec<Expiry>,
     /// The TTLs that move rows to a disk or a volume.
@@ -114,12 +117,14 @@ impl Side {
             }
         });
         let arguments = list(engine.get(1..).and_then(parenthesised).unwrap_or_default());
+        let order = Shape::parse(&table.create_query).map(|it| it.key("ORDER BY")).unwrap_or_default();
         Ok(Self {
             name: table.name.clone(),
             family,
             columns: structure.columns.clone(),
             arguments: arguments.into_iter().skip(if table.keeper_path.is_some() { 2 } else { 0 }).collect(),
             sorting_key: key_elements(&structure.sorting_key),
+            descending: (0..order.len()).filter(|at| order[*at].ends_with(" DESC")).collect(),
             partition_key: key_elements(&structure.partition_key),
             expiry: expiry.collect(),
             moves: split_list(rules).into_iter().filter(|rule| has(rule, "TO")).map(render).collect(),
@@ -143,6 +148,11 @@ impl Side {
     /// Gives the sorting key and the partition key. An engine that merges rows combines those that agree in all of these expressions.
     pub(super) fn identity(&self) -> Vec<String> {
         [self.sorting_key.as_slice(), &self.partition_key].concat()
+    }
+
+    /// The elements of the sorting key before the first with `DESC`. The primary index loses rows of a range of the later ones.
+    pub(super) fn ascending_key(&self) -> &[String] {
+        self.descending.first().and_then(|at| self.sorting_key.get(..*at)).unwrap_or(&self.sorting_key)
     }
 
     /// The id of a row's partition, as SQL.

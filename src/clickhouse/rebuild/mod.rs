@@ -48,7 +48,7 @@ use publication_protocol::record::VersionedRow;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::types::finding::Finding;
 use publication_protocol::types::identity::{Names, Random, ServerUuid};
-use publication_protocol::types::server_error::QueryError;
+use publication_protocol::types::server_error::{BAD_ARGUMENTS, QueryError};
 use rebuilder::Rebuilder;
 use sender::Sender;
 use std::collections::{BTreeMap, BTreeSet};
@@ -321,7 +321,11 @@ impl RebuildPort for Servers<'_> {
     }
 
     async fn flush_inserts(&self, server: &ServerUuid) -> LocalOutcome {
-        self.sender().send_harmless(server, super::sql::workload::flush_inserts(), Vec::new()).await
+        match self.sender().send_harmless(server, super::sql::workload::flush_inserts(), Vec::new()).await {
+            // A server with `async_insert_threads = 0` has no queue.
+            LocalOutcome::Failed(BAD_ARGUMENTS) => LocalOutcome::Done,
+            other => other,
+        }
     }
 
     async fn uncommitted(&self, paths: &[(ServerUuid, String)]) -> Result<Vec<Ends>, Finding> {

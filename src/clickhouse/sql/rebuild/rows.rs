@@ -85,8 +85,9 @@ fn changes(inserted: &Inserted) -> Vec<String> {
     let differs = |(value, data_type): (String, &String)| {
         format!("{} != {}", text(&value, data_type), text(&old, from))
     };
-    // The old value will be gone, so '007' must not become 7, nor a long decimal the nearest float.
-    if rounds || from.contains("String") || from.contains("Decimal") {
+    // The old value will be gone, so '007' must not become 7, nor a long decimal the nearest float. A JSON path
+    // that loses its type is parsed again, which can clamp a date.
+    if rounds || ["String", "Decimal", "JSON("].iter().any(|name| from.contains(name)) {
         changes
             .push([(inserted.value(), to), (cast(&inserted.value(), from), from)].map(differs).join(" AND "));
     }

@@ -174,9 +174,12 @@ fn weighted(key: &str, sums: &[Aggregate]) -> String {
     let each = sums.iter().enumerate().map(|(at, sum)| {
         let number = finalized(sum, &identifier(&sum.column.name));
         let shift = format!("toUInt8(64 - 8 * least(8, byteSize(assumeNotNull({number}))))");
-        format!(" + bitOr(cityHash64({key}, {at}), 1) * bitShiftLeft({}, {shift})", bits(&number))
+        format!("bitOr(cityHash64({key}, {at}), 1) * bitShiftLeft({}, {shift})", bits(&number))
     });
-    format!("CAST(0{}, 'UInt64')", String::from_iter(each))
+    // Each `+` is one level of the syntax tree, and a server refuses a deep one.
+    let groups =
+        String::from_iter(Vec::from_iter(each).chunks(32).map(|it| format!(" + ({})", it.join(" + "))));
+    format!("CAST(0{groups}, 'UInt64')")
 }
 
 pub(super) fn finalized(aggregate: &Aggregate, value: &str) -> String {
