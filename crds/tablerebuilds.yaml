@@ -503,6 +503,10 @@ spec:
                 description: For one server of each shard that has such rows, the query that selects them there.
                 maxProperties: 256
                 type: object
+              memoryBytes:
+                description: The memory limit of a statement. It is `checks.maxMemoryBytes` of the PublicationCluster, or a lower one in the profile of the `rebuildUser`.
+                format: int64
+                type: integer
               mixedReadsMilliseconds:
                 description: For at most this long, some servers of a rebalance had switched and others had not.
                 format: int64

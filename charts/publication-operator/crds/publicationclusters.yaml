@@ -288,7 +288,7 @@ spec:
                     minimum: 1.0
                     type: integer
                   maxMemoryBytes:
-                    description: Most memory that one check may use on one server. Defaults to 2 GiB.
+                    description: Most memory that one check, or one statement of a rebuild, may use on one server. Defaults to 2 GiB.
                     format: int64
                     minimum: 16777216.0
                     type: integer

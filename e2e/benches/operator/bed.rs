@@ -7,7 +7,7 @@ use publication_e2e::error::{Context, Error};
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{self, CLUSTER_OBJECT, PLATFORM, Publication};
 use publication_e2e::{Environment, Options, Result};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 pub const SPACE: &str = "shop";
 pub const DATABASE: &str = "shop";
@@ -58,6 +58,23 @@ pub async fn with_operator(mut env: Environment, counted: bool) -> Result<Enviro
     env.start_operator().await?;
     env.wait_cluster_ready(READY_WITHIN).await?;
     Ok(env)
+}
+
+/// Turns on the checks that `init` writes into a PublicationCluster.
+pub async fn as_after_init(env: &Environment) -> Result<()> {
+    let mut cluster = env.publication_cluster();
+    let present = env.control_plane.object(Kind::Cluster, PLATFORM, CLUSTER_OBJECT).await?;
+    cluster["spec"] = present.unwrap_or_default()["spec"].take();
+    for (field, value) in [
+        ("membership", json!("Follow")),
+        ("recovery", json!("Automatic")),
+        ("staleCandidates", json!("Refuse")),
+        ("targetWrites", json!("Refuse")),
+        ("accept", json!({"dependents": ["View", "MaterializedView", "Dictionary"]})),
+    ] {
+        cluster["spec"][field] = value;
+    }
+    examined(env, &cluster).await
 }
 
 /// Sends the operator through the proxies from now on.

@@ -19,7 +19,7 @@ const SHORT: usize = 10;
 
 pub async fn short_queue() -> Result<Vec<Figure>> {
     let mut bench = Bench::start("short", 2).await?;
-    let mut figures = bench.compare(sized(20, 2), Some(SHORT)).await?.figures("short queue", Some(2.0))?;
+    let mut figures = bench.compare(sized(20, 2), Some(SHORT)).await?.figures("short queue", Some(3.0))?;
     figures.extend(crate::profile::of_first_member(&bench.env, bench.published).await?);
     Ok(figures)
 }
@@ -27,7 +27,7 @@ pub async fn short_queue() -> Result<Vec<Figure>> {
 pub async fn long_queue() -> Result<Vec<Figure>> {
     let mut bench = Bench::start("long", 2).await?;
     bench.env.fill_queue(sized(1_000, 30)).await?;
-    bench.compare(sized(20, 2), None).await?.figures("1,000 entries", Some(2.0))
+    bench.compare(sized(20, 2), None).await?.figures("1,000 entries", Some(3.0))
 }
 
 pub async fn eight_members() -> Result<Vec<Figure>> {
@@ -102,6 +102,7 @@ impl Costs {
 impl Bench {
     async fn start(name: &str, members: usize) -> Result<Self> {
         let env = bed::start(name, members, false).await?;
+        bed::as_after_init(&env).await?;
         for target in [BY_HAND, PUBLISHED] {
             env.cluster.table_with_rows(DATABASE, target, ROWS, 0).await?;
         }

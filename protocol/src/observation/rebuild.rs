@@ -192,8 +192,9 @@ impl Table {
     pub(crate) fn design(&self) -> Digest {
         let is_own = |(name, value): &(String, String)| {
             // An ALTER for the candidate finds the old table if it arrives after the EXCHANGE.
-            let is_held = name == Mark::Hold.setting() && value == Mark::Hold.value();
-            !is_held && [Mark::Pause, Mark::Numbering].iter().all(|mark| mark.setting() != name)
+            let is_late =
+                [Mark::Hold, Mark::Compact].iter().any(|it| name == it.setting() && value == it.value());
+            !is_late && [Mark::Pause, Mark::Numbering].iter().all(|mark| mark.setting() != name)
         };
         let start = Canonical::new("rebuild-design/v1").bytes(self.definition().bytes());
         let add = |all: Canonical, (name, value): (String, String)| all.text(&name).text(&value);

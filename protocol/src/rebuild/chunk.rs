@@ -53,9 +53,9 @@ pub struct Slice {
 
 /// An amount of data. Bytes are uncompressed.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Size {
-    pub(crate) rows: u64,
-    pub(crate) bytes: u64,
+pub struct Size {
+    pub rows: u64,
+    pub bytes: u64,
 }
 
 impl Size {

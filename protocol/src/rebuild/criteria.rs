@@ -14,6 +14,7 @@ use crate::sql::values::{canonical, has_floats};
 
 /// The aggregate functions whose results do not depend on the order of merges, apart from the rounding of floats.
 const UNORDERED: [&str; 7] = ["min", "max", "uniq", "uniqexact", "groupbitand", "groupbitor", "groupbitxor"];
+const ITEMS_REVISION: u32 = 2;
 const HOUR_SECONDS: u64 = 3_600;
 /// The comparison groups rows by the hour of their TTL deadline, counted from the start of the rebuild. This last hour also takes all
 /// rows that expire later or never, and they are always compared.
@@ -33,9 +34,11 @@ pub struct Criteria {
     pub(crate) outlives_target: bool,
     /// Each table's own TTL rules. Both lists are written over the old table's columns.
     pub own_expiry: Both<Vec<Expiry>>,
-    /// The version of the checksum formula, so that a stored checksum is only compared with one of the same formula. It is 0 if release
-    /// 0.1.4 gives the same checksums. That release hashed -0 unlike 0, and took a TTL deadline of 0 for a past one.
-    pub(crate) revision: u32,
+    /// Release 0.1.4 gives other checksums. It hashed -0 unlike 0, and took a TTL deadline of 0 for a past one.
+    is_corrected: bool,
+    /// The table has an array, a map or a JSON column, and their checksums use a faster formula than up to release 0.1.5. That hashes
+    /// the items of an array or a map instead of its text.
+    pub hashes_items: bool,
     /// The new table's sorting key and partition key, as SQL over each table. The new table merges the rows that agree in these values.
     pub identity: Both<Vec<String>>,
     /// The target's partition key, as far as the candidate has its columns.
@@ -117,12 +120,15 @@ impl Criteria {
         let (expiry, target_expiry) = shared_expiry(mapping);
         let own_expiry = Both { old: old.expiry.clone(), new: expiry.old[..new.expiry.len()].to_vec() };
         let has_floats = new.columns.iter().any(|it| has_floats(&it.data_type));
+        let has_items =
+            |it: &Column| matches!(Type::parse(&it.data_type).name.as_str(), "Array" | "Map" | "JSON");
         let has_only_sums = content.has_only_sums(mapping)
             && expires_by_key(old, &expiry.old)
             && expires_by_key(new, &expiry.new)
             && expires_by_key(old, &old.expiry);
         Self {
-            revision: u32::from(has_floats || has_only_sums || !expiry.new.is_empty()),
+            is_corrected: has_floats || has_only_sums || !expiry.new.is_empty(),
+            hashes_items: new.columns.iter().any(has_items),
             may_join,
             has_only_sums,
             expiry,
@@ -139,6 +145,17 @@ impl Criteria {
             needs_the_log,
             content,
         }
+    }
+
+    /// The version of the checksum formula, which is stored with a checksum.
+    pub(crate) fn revision(&self) -> u32 {
+        u32::from(self.is_corrected) + if self.hashes_items { ITEMS_REVISION } else { 0 }
+    }
+
+    /// Changes to the formula of a stored checksum. It is false if this release does not have that formula.
+    pub(crate) fn follow_revision(&mut self, stored: u32) -> bool {
+        self.hashes_items = stored >= ITEMS_REVISION;
+        self.revision() == stored
     }
 
     /// Gives the criteria for one view of a backfill. The new table is compared with checksums that were added up during the copy, so
@@ -270,4 +287,18 @@ pub(crate) fn first_unexpired_hour(started_seconds: u64, now_seconds: u64) -> u6
 /// checksums still hold when the old table is checked again after the switch.
 pub(crate) fn first_compared_hour(started_seconds: u64, now_seconds: u64) -> u64 {
     first_unexpired_hour(started_seconds, now_seconds + HOUR_SECONDS)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // proves: Y-8
+    #[test]
+    fn a_sum_of_an_earlier_release_is_compared_by_its_own_formula() {
+        for (stored, wanted) in [(0, None), (1, Some(false)), (3, Some(true)), (4, None)] {
+            let mut criteria = Criteria { is_corrected: true, hashes_items: true, ..Criteria::default() };
+            assert_eq!(criteria.follow_revision(stored).then_some(criteria.hashes_items), wanted, "{stored}");
+        }
+    }
 }

@@ -9,6 +9,7 @@ use super::history::History;
 use super::identity::{Identities, Scan};
 use super::inserts::unfilled;
 use super::mapping::{Inserted, Mapping, Source};
+use super::memory::Writing;
 use super::query::functions;
 use super::sharding::Sharding;
 use super::side::{Family, Side, Structure};
@@ -88,6 +89,7 @@ pub struct Method {
     pub(crate) dictionaries: BTreeSet<TableName>,
     /// How many threads each statement gets. With 0, the user's settings profile decides.
     pub threads: u64,
+    pub writing: Writing,
     /// Only tests set this. It turns off the early checks for changed rows, to show that the final comparison finds them too.
     pub(crate) only_compares: bool,
     /// A server is older than 25.8, and cannot read `_part_offset` while it hides the rows of a lightweight DELETE. Queries that read
@@ -116,13 +118,18 @@ impl Method {
         }
     }
 
-    /// Has the copy track whole parts of these tables, in which a merged part does not show when each row was inserted.
-    pub(crate) fn track_parts_of(&mut self, unnumbered: &BTreeSet<&TableName>) {
+    /// Decides how the copy writes. It tracks whole parts of the `unnumbered` tables, in which a merged part does not show when each
+    /// row was inserted.
+    pub(crate) fn plan_the_copy(&mut self, writing: Writing, unnumbered: &BTreeSet<&TableName>) {
+        self.writing = writing;
         if self.unit == Unit::Block && unnumbered.contains(&self.mapping.old.name) {
             self.unit = Unit::Part;
         }
         if let Variant::Backfill(backfill) = &mut self.variant {
-            backfill.views.iter_mut().for_each(|view| view.track_parts_of(unnumbered));
+            backfill.views.iter_mut().for_each(|view| view.plan_the_copy(writing, unnumbered));
+        }
+        if let Pass::Staying { after } = &mut self.pass {
+            after.plan_the_copy(writing, unnumbered);
         }
     }
 

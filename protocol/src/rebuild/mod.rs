@@ -14,7 +14,7 @@
 //! | `redesign/` | the new table's definition |
 //! | `query_log`, `kafka`, `refresh`, `inserts`, `writers` | who inserts, and what the pause and the new columns do to them |
 //! | `workload` | making inserts wait during the switch |
-//! | `threads`, `unit`, `chunk`, `tails`, `sources` | how many threads the copy gets, and which rows of which table it takes next |
+//! | `threads`, `unit`, `chunk`, `memory`, `tails`, `sources` | how many threads the copy gets, and which rows of which table it takes next |
 //! | `division`, `identity`, `criteria` | splitting large queries, finding rows that would merge wrongly, and what is compared |
 //! | `sharding`, `feed`, `history` | the data that describes a rebalance or a backfill |
 //! | `method` | the whole plan for a copy, which combines the above |
@@ -45,6 +45,7 @@ mod inserts;
 mod kafka;
 pub mod lookup;
 pub mod mapping;
+pub mod memory;
 pub mod method;
 pub mod narrow_sum;
 pub(crate) mod query;

@@ -71,6 +71,8 @@ pub struct Side {
     /// The table has a projection. A lightweight DELETE would then fail, drop the projection from the parts that it changes, or leave
     /// the deleted rows in it.
     pub(crate) forbids_masks: bool,
+    /// The table has `index_granularity_bytes = 0`, with which a server writes only wide parts.
+    pub(super) forbids_compact_parts: bool,
 }
 
 impl Side {
@@ -122,6 +124,7 @@ impl Side {
             name: table.name.clone(),
             family,
             columns: structure.columns.clone(),
+            forbids_compact_parts: settings.get("index_granularity_bytes").is_some_and(|it| it == "0"),
             arguments: arguments.into_iter().skip(if table.keeper_path.is_some() { 2 } else { 0 }).collect(),
             sorting_key: key_elements(&structure.sorting_key),
             descending: (0..order.len()).filter(|at| order[*at].ends_with(" DESC")).collect(),

@@ -18,6 +18,11 @@ pub struct Allowance {
     pub memory_bytes: Option<u64>,
 }
 
+/// The lowest memory limit of any server.
+pub(crate) fn memory_limit(servers: &[Allowance]) -> Option<u64> {
+    servers.iter().filter_map(|it| it.memory_bytes).min()
+}
+
 /// Gives the number of threads for a table of this size, and a warning or advice for the user. The number stays within the profile's
 /// constraints, because a server would refuse the statement otherwise. With 0, the profile decides.
 pub(crate) fn choose(wanted: Option<u64>, servers: &[Allowance], table_bytes: u64) -> (u64, Option<String>) {
@@ -26,7 +31,7 @@ pub(crate) fn choose(wanted: Option<u64>, servers: &[Allowance], table_bytes: u6
         return (0, wanted.map(|_| why.to_owned()));
     }
     let allowed = servers.iter().filter_map(|it| it.threads).min().unwrap_or(u64::MAX);
-    let memory_bytes = servers.iter().filter_map(|it| it.memory_bytes).min().unwrap_or(u64::MAX);
+    let memory_bytes = memory_limit(servers).unwrap_or(u64::MAX);
     let most = allowed.min(DEFAULT.max(memory_bytes / THREAD_BYTES));
     if wanted.unwrap_or(DEFAULT) > most {
         let why = if most == allowed {

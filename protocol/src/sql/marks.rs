@@ -16,10 +16,12 @@ pub enum Mark {
     Numbering,
     /// No merge begins, so the parts of a chunk stay apart until they are proved.
     Hold,
+    /// An INSERT writes compact parts, which need little memory however many columns the table has.
+    Compact,
 }
 
 impl Mark {
-    pub(crate) const ALL: [Self; 3] = [Self::Pause, Self::Numbering, Self::Hold];
+    pub(crate) const ALL: [Self; 4] = [Self::Pause, Self::Numbering, Self::Hold, Self::Compact];
     /// An old table has one of these until it has passed its audit. The second stays where the first could not be set (Y-8).
     pub const OF_AN_UNAUDITED_TABLE: [Self; 2] = [Self::Numbering, Self::Pause];
 
@@ -29,6 +31,7 @@ impl Mark {
             Self::Pause => "max_parts_in_total",
             Self::Numbering => "enable_block_number_column",
             Self::Hold => "max_bytes_to_merge_at_max_space_in_pool",
+            Self::Compact => "min_bytes_for_wide_part",
         }
     }
 
@@ -37,6 +40,8 @@ impl Mark {
         match self {
             Self::Pause | Self::Hold => "'0'",
             Self::Numbering => "'1'",
+            // Users write round numbers as strings too, so this is one less than 512 MiB.
+            Self::Compact => "'536870911'",
         }
     }
 

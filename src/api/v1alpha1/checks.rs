@@ -90,7 +90,7 @@ pub struct CheckLimits {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 86_400))]
     pub timeout_seconds: Option<i64>,
-    /// Most memory that one check may use on one server. Defaults to 2 GiB.
+    /// Most memory that one check, or one statement of a rebuild, may use on one server. Defaults to 2 GiB.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 16_777_216))]
     pub max_memory_bytes: Option<i64>,

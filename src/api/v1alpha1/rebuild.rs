@@ -305,6 +305,9 @@ pub(crate) struct TableRebuildStatus {
     /// The threads of a statement. A warning says why if they are fewer than `maxThreads`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub threads: Option<i64>,
+    /// The memory limit of a statement. It is `checks.maxMemoryBytes` of the PublicationCluster, or a lower one in the profile of the `rebuildUser`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub memory_bytes: Option<i64>,
     /// The operator applies `where`. Release 0.1.4 ignores that field, and never sets this one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub filtered: bool,

@@ -19,6 +19,8 @@ pub(super) fn preview(spec: &TableRebuildSpec, status: &TableRebuildStatus) -> S
         lines.push(format!("Partitions: {old} now, about {new} afterwards."));
     }
     lines.extend(status.threads.map(|threads| format!("Threads: {threads} (--max-threads).")));
+    lines
+        .extend(status.memory_bytes.map(|bytes| format!("Memory: at most {} for a statement.", size(bytes))));
     lines.push(format!(
         "Inserts will be paused for the switch. If it has not begun after {} s, they are let in again.",
         spec.max_pause_seconds.unwrap_or(10)

@@ -1,58 +1,113 @@
 //! reads when a target and its candidate were created and last written to.
 
-use crate::clickhouse::rows::rows;
-use crate::clickhouse::sql::creations::{creations, last_writes};
+use crate::clickhouse::sql::creations::reads;
+use crate::clickhouse::stack::Stack;
+use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
 use publication_protocol::admission::age::{Creation, Creations};
 use publication_protocol::admission::writes::LastWrite;
+use publication_protocol::observation::failure::ReadFailure;
+use serde::Deserialize;
+use std::collections::BTreeMap;
 
-rows! {
-    /// [`creations`]
-    CreationRow of "system.zookeeper" {
-        id: String,
-        seconds: i64,
-        created_by: i64,
-    }
-    /// [`last_writes`]
-    WriteRow of "system.zookeeper" {
-        id: String,
-        keeper_path: String,
-        partition_id: String,
-        written_by: i64,
-        committed_by: i64,
-        block: i64,
-        seconds: i64,
-    }
+#[derive(Deserialize)]
+struct Partition {
+    table: String,
+    id: String,
+    block: i64,
+    /// The time of the oldest part that has this block.
+    seconds: i64,
+    oldest_active_seconds: Option<i64>,
 }
 
-impl WriteRow {
-    fn into_write(self) -> LastWrite {
-        LastWrite {
-            group: if self.keeper_path.is_empty() { self.server + &self.id } else { self.keeper_path },
-            uuid: self.id,
-            partition: self.partition_id,
-            transaction: (self.written_by > 0).then_some(self.written_by),
-            commit: (self.committed_by > 0).then_some(self.committed_by),
-            block: self.block,
-            seconds: self.seconds,
+#[derive(Deserialize)]
+struct Node {
+    parent: String,
+    name: String,
+    created_seconds: i64,
+    created_by: i64,
+    children_changed_by: i64,
+}
+
+/// What one member shows of one table.
+struct Table<'a> {
+    uuid: String,
+    defined_seconds: i64,
+    /// The same on the members that share its rows.
+    group: String,
+    partitions: Vec<&'a Partition>,
+    /// The nodes of all tables, or none if this one is not in the default ensemble.
+    nodes: &'a [Node],
+}
+
+impl Table<'_> {
+    fn children(&self, of: &str) -> impl Iterator<Item = &Node> {
+        let parent = format!("{}{of}", self.group);
+        self.nodes.iter().filter(move |it| it.parent == parent)
+    }
+
+    /// Keeper keeps the creation of a replicated table's nodes through every ALTER. Any other table is at least as old as its
+    /// definition and its oldest part.
+    fn creation(&self) -> Creation {
+        let node = self.children("").find(|it| it.name == "replicas");
+        let parts = self.partitions.iter().filter_map(|it| it.oldest_active_seconds);
+        Creation {
+            seconds: node.map_or_else(|| parts.fold(self.defined_seconds, i64::min), |it| it.created_seconds),
+            transaction: node.map(|it| it.created_by),
+            uuid: self.uuid.clone(),
         }
+    }
+
+    /// Whatever changes the rows of a partition first creates a child of its node in `block_numbers`, and Keeper remembers the last
+    /// such transaction. Merges and fetches create none. ClickHouse Keeper does not note when that child is removed, which is the
+    /// commit. The same transaction creates an entry in the replication log, so those entries count too.
+    fn writes(&self) -> Vec<LastWrite> {
+        let parts = BTreeMap::from_iter(self.partitions.iter().map(|it| (&it.id, it)));
+        let commits = BTreeMap::from_iter(self.children("/log").map(|it| (&it.name, it.created_by)));
+        let mut transactions = BTreeMap::from_iter(parts.keys().map(|id| (*id, None)));
+        transactions
+            .extend(self.children("/block_numbers").map(|it| (&it.name, Some(it.children_changed_by))));
+        let write = |(id, transaction): (&String, Option<i64>)| LastWrite {
+            uuid: self.uuid.clone(),
+            group: self.group.clone(),
+            partition: id.clone(),
+            transaction: transaction.filter(|it| *it > 0),
+            commit: commits.get(id).copied(),
+            block: parts.get(id).map_or(-1, |it| it.block),
+            seconds: parts.get(id).map_or(0, |it| it.seconds),
+        };
+        transactions.into_iter().map(write).filter(|it| it.transaction.is_some() || it.block >= 0).collect()
     }
 }
 
 pub(super) async fn read(connection: &Connection, database: &str, tables: &[&str]) -> Creations {
-    let (created, written) = (creations(database, tables).here(), last_writes(database, tables).here());
-    let ((rows, failures), (writes, unread)) = futures::join!(
-        connection.at_each(|endpoint| connection.read_any::<CreationRow>(endpoint, &created)),
-        connection.at_each(|endpoint| connection.read_any::<WriteRow>(endpoint, &written)),
-    );
-    let creation = |row: CreationRow| Creation {
-        seconds: row.seconds,
-        transaction: (row.created_by > 0).then_some(row.created_by),
-        uuid: row.id,
-    };
-    Creations {
-        tables: rows.into_iter().flatten().map(creation).collect(),
-        writes: writes.into_iter().flatten().map(WriteRow::into_write).collect(),
-        failures: if failures.is_empty() { unread } else { failures },
-    }
+    let (members, failures) =
+        connection.at_each(|endpoint| one(connection, endpoint, database, tables)).await;
+    let (tables, writes): (_, Vec<_>) = members.into_iter().flatten().unzip();
+    Creations { tables, writes: writes.concat(), failures }
+}
+
+async fn one(
+    connection: &Connection,
+    endpoint: &Endpoint,
+    database: &str,
+    tables: &[&str],
+) -> Result<Vec<(Creation, Vec<LastWrite>)>, ReadFailure> {
+    let mut stack = Stack::read(connection, endpoint, &reads(database, tables)).await?;
+    let tables: Vec<(String, String, i64)> = stack.rows()?;
+    let replicas: Vec<(String, String, String)> = stack.rows()?;
+    let partitions: Vec<Partition> = stack.rows()?;
+    let nodes: Vec<Node> = stack.rows()?;
+    let each = tables.into_iter().map(|(name, uuid, defined_seconds)| {
+        let replica = replicas.iter().find(|(table, ..)| *table == name);
+        let table = Table {
+            group: replica.map_or_else(|| format!("{}{uuid}", stack.server), |(_, path, _)| path.clone()),
+            uuid,
+            defined_seconds,
+            partitions: partitions.iter().filter(|it| it.table == name).collect(),
+            nodes: if replica.is_some_and(|(.., ensemble)| ensemble == "default") { &nodes } else { &[] },
+        };
+        (table.creation(), table.writes())
+    });
+    Ok(each.collect())
 }

@@ -4,15 +4,13 @@ use crate::clickhouse::ddl::partitions::FLATTEN;
 use crate::clickhouse::transport::heartbeat;
 use publication_protocol::driver::rebuild::port::{Effort, NewTable};
 use publication_protocol::rebuild::chunk::Chunk;
+use publication_protocol::rebuild::memory::{BLOCK, Writing};
 use publication_protocol::rebuild::method::Method;
 use publication_protocol::types::identity::ServerUuid;
 
 type Settings = Vec<(&'static str, String)>;
 
 const READ_BLOCK_ROWS: u64 = 65_536;
-/// Each block becomes a part in each of its partitions.
-const INSERT_BLOCK_ROWS: u64 = 1 << 20;
-const INSERT_BLOCK_BYTES: u64 = 128 << 20;
 /// A view that gets whole parts spills its groups to disk beyond this size.
 const GROUP_BYTES: u64 = 1 << 30;
 
@@ -99,16 +97,22 @@ pub(super) fn reading(threads: u64, effort: Effort) -> Settings {
 }
 
 pub(super) fn copying(method: &Method, chunk: &Chunk, effort: Effort, server: &ServerUuid) -> Settings {
+    let Writing { threads, memory_bytes, .. } = method.writing;
     let mut all = reading(method.threads, effort);
     if method.is_ordered() && !chunk.skips_sort {
         all.extend(numbers(&[("max_insert_threads", 1)]));
-    } else if method.threads > 0 {
-        all.extend(numbers(&[("max_insert_threads", halved(method.threads, effort))]));
+    } else if threads > 0 {
+        all.extend(numbers(&[("max_insert_threads", halved(threads, effort))]));
+    }
+    let mut group_bytes = GROUP_BYTES;
+    if memory_bytes > 0 {
+        all.extend(numbers(&[("max_memory_usage", memory_bytes)]));
+        group_bytes = group_bytes.min(memory_bytes / 4);
     }
     all.extend(numbers(&[
-        ("min_insert_block_size_rows", halved(INSERT_BLOCK_ROWS, effort)),
-        ("min_insert_block_size_bytes", halved(INSERT_BLOCK_BYTES, effort)),
-        ("max_bytes_before_external_group_by", halved(GROUP_BYTES, effort)),
+        ("min_insert_block_size_rows", halved(BLOCK.rows, effort)),
+        ("min_insert_block_size_bytes", halved(BLOCK.bytes, effort)),
+        ("max_bytes_before_external_group_by", halved(group_bytes, effort)),
         // The proof needs the rows as they were read.
         ("optimize_on_insert", 0),
         ("insert_deduplicate", 0),

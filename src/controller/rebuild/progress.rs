@@ -27,6 +27,7 @@ pub(super) fn update(status: &mut TableRebuildStatus, view: &View, is_suspended:
     status.seconds_left = view.progress.copy.seconds_left().filter(|_| copies).map(number);
     status.size = size(status.size, view);
     status.threads = view.threads.map(number).or(status.threads);
+    status.memory_bytes = view.memory_bytes.map(number).or(status.memory_bytes);
     if !view.volumes.is_empty() {
         status.volumes = view.volumes.iter().take(REBUILD_VOLUMES_MAX).map(volume).collect();
     }

@@ -1,8 +1,6 @@
 //! The history of a new view: by a backfill, and by the usual time cut-off.
 
 use publication_e2e::error::Context;
-use publication_e2e::kubernetes::Kind;
-use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM};
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::{Environment, Result};
 use serde_json::json;
@@ -12,7 +10,7 @@ use super::live::{drop_tables, start_writers};
 use super::shape::Shape;
 use super::source::{self, SOURCE};
 use super::{WITHIN, long, named, profile, start_with_costs, ways};
-use crate::bed::{DATABASE, examined};
+use crate::bed::DATABASE;
 use crate::figures::{Figure, printed};
 
 const ROLLUP: &str = "(hour DateTime, cohort UInt8, hits UInt64) \
@@ -27,11 +25,6 @@ fn query(condition: &str) -> String {
 
 pub async fn measure() -> Result<Vec<Figure>> {
     let env = &start_with_costs("backfill", vec![1]).await?;
-    let mut cluster = env.publication_cluster();
-    let present = env.control_plane.object(Kind::Cluster, PLATFORM, CLUSTER_OBJECT).await?;
-    cluster["spec"] = present.unwrap_or_default()["spec"].take();
-    cluster["spec"]["accept"]["dependents"] = json!(["MaterializedView"]);
-    examined(env, &cluster).await?;
     let mut figures = Vec::new();
     for rows in Shape::MergeTree.sizes()? {
         let name = named("backfill", rows);

@@ -15,6 +15,7 @@ mod shape;
 pub mod small;
 mod source;
 mod ways;
+mod wide;
 
 use std::time::Duration;
 
@@ -74,6 +75,7 @@ async fn start_with_costs(name: &str, replicas_by_shard: Vec<usize>) -> Result<E
 async fn with_rebuilds(env: Environment) -> Result<Environment> {
     let env = bed::with_operator(env, false).await?;
     env.cluster.table_with_rows(DATABASE, "other", 1, 0).await?;
+    bed::as_after_init(&env).await?;
     demo::allow_rebuilds(&env).await?;
     Ok(env)
 }

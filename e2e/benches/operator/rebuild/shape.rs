@@ -4,6 +4,7 @@ use publication_e2e::error::Context;
 use publication_e2e::writers::{EVENTS, events};
 use publication_e2e::{Environment, Result};
 
+use super::wide;
 use crate::bed::{DATABASE, listed, sized};
 
 pub const OLD_KEY: &str = "id, user_id";
@@ -17,8 +18,10 @@ pub enum Shape {
     /// A MergeTree that becomes a ReplacingMergeTree.
     PlainToReplacing,
     Summing,
-    /// A MergeTree of 100 columns.
-    Wide,
+    /// These three are MergeTree tables with the columns of [`wide`].
+    Hits,
+    Logs,
+    Json,
     /// A MergeTree of 400 partitions.
     Partitioned,
 }
@@ -35,12 +38,14 @@ pub fn sizes(default_millions: &[usize]) -> Result<Vec<u64>> {
 }
 
 impl Shape {
-    pub const ALL: [Self; 6] = [
+    pub const ALL: [Self; 8] = [
         Self::MergeTree,
         Self::Replacing,
         Self::PlainToReplacing,
         Self::Summing,
-        Self::Wide,
+        Self::Hits,
+        Self::Logs,
+        Self::Json,
         Self::Partitioned,
     ];
 
@@ -54,7 +59,16 @@ impl Shape {
     }
 
     pub fn sizes(self) -> Result<Vec<u64>> {
-        sizes(if self == Self::Wide { &[5] } else { &[10, 100] })
+        sizes(match self {
+            Self::Hits => &[9],
+            Self::Logs => &[7],
+            Self::Json => &[5],
+            _ => &[10, 100],
+        })
+    }
+
+    pub fn is_wide(self) -> bool {
+        matches!(self, Self::Hits | Self::Logs | Self::Json)
     }
 
     /// The loaded table that it takes its parts from. Those of a Replacing table also fit a plain one.
@@ -69,8 +83,8 @@ impl Shape {
     /// The operator's queries should take at most so many times the processor time of those by hand.
     pub fn goal(self) -> f64 {
         match self {
-            Self::MergeTree | Self::Wide | Self::Partitioned => 1.2,
-            Self::Replacing | Self::Summing => 1.3,
+            Self::MergeTree | Self::Partitioned => 1.2,
+            Self::Replacing | Self::Summing | Self::Hits | Self::Logs | Self::Json => 1.3,
             Self::PlainToReplacing => 1.6,
         }
     }
@@ -89,25 +103,29 @@ impl Shape {
         if self == Self::Summing { "sum(hits)" } else { "count()" }
     }
 
-    /// The hash of a NULL is NULL, which would leave the row out. That of a tuple is not.
+    /// The hash of a JSON value depends on how its part stores the paths. That of its text does not.
     pub fn checksum(self) -> &'static str {
-        if self == Self::Wide { "sum(cityHash64(tuple(*)))" } else { "sum(cityHash64(*))" }
+        if self == Self::Json {
+            "sum(cityHash64(id, user_id, at, toString(event)))"
+        } else {
+            "sum(cityHash64(*))"
+        }
     }
 
     pub async fn create(self, env: &Environment, table: &str, key: &str) -> Result<()> {
         let keeper = "'/clickhouse/tables/{uuid}/{shard}', '{replica}'";
         let engine = match self {
-            Self::MergeTree | Self::PlainToReplacing | Self::Partitioned | Self::Wide => {
-                format!("ReplicatedMergeTree({keeper})")
-            }
             Self::Replacing => format!("ReplicatedReplacingMergeTree({keeper}, at)"),
             Self::Summing => format!("ReplicatedSummingMergeTree({keeper}, hits)"),
+            _ => format!("ReplicatedMergeTree({keeper})"),
         };
         // The writers leave these to their defaults.
         let more = match self {
             Self::MergeTree | Self::PlainToReplacing | Self::Partitioned | Self::Replacing => String::new(),
             Self::Summing => ", hits UInt64 DEFAULT 1".to_owned(),
-            Self::Wide => (3..100).map(attribute).collect(),
+            Self::Hits => wide::hits(),
+            Self::Logs => wide::LOGS.to_owned(),
+            Self::Json => wide::JSON.to_owned(),
         };
         let partition = if self == Self::Partitioned {
             format!("intDiv(toUInt32(at), {PARTITION_SECONDS})")
@@ -117,14 +135,6 @@ impl Shape {
         let definition =
             format!("({EVENTS}{more}) ENGINE = {engine} PARTITION BY {partition} ORDER BY ({key})");
         env.cluster.create_table(DATABASE, table, &definition).await
-    }
-}
-
-fn attribute(n: u32) -> String {
-    match n % 3 {
-        0 => format!(", attribute_{n} UInt32 DEFAULT user_id % {n}"),
-        1 => format!(", attribute_{n} String DEFAULT hex(id % {n}000)"),
-        _ => format!(", attribute_{n} Nullable(String) DEFAULT toString(nullIf(id % {n}, 0))"),
     }
 }
 

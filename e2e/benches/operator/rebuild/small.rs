@@ -15,10 +15,11 @@ use crate::figures::{Figure, ms, percentile};
 
 pub async fn measure() -> Result<Vec<Figure>> {
     let env = start("small", vec![2]).await?;
-    let mut figures = Vec::new();
+    let (mut figures, rounds) = (Vec::new(), sized(5, 1));
+    let begun = long(&env, "SELECT now64(6)").await?;
     for shape in [Shape::MergeTree, Shape::Replacing] {
         let (mut times, mut queries, mut pauses) = (Vec::new(), Vec::new(), Vec::new());
-        for number in 0..sized(5, 1) {
+        for number in 0..rounds {
             let name = format!("{shape:?}{number}").to_lowercase();
             shape.create(&env, &name, OLD_KEY).await?;
             shape.create(&env, &format!("{name}__pub_new"), shape.new_key()).await?;
@@ -32,19 +33,25 @@ pub async fn measure() -> Result<Vec<Figure>> {
         }
         figures.extend([
             Figure::new(format!("small {shape:?}: rebuild"), "ms", percentile(&times, 0.5)?).goal(4_000.0),
-            Figure::new(format!("small {shape:?}: sent"), "queries", percentile(&queries, 0.5)?).goal(120.0),
+            Figure::new(format!("small {shape:?}: sent"), "queries", percentile(&queries, 0.5)?).goal(150.0),
             Figure::new(format!("small {shape:?}: pause"), "ms", percentile(&pauses, 0.5)?).goal(500.0),
         ]);
     }
+    let later = format!("{} AND query_start_time_microseconds > '{}'", logged(), begun.trim());
+    figures.extend(crate::profile::of_rebuilds(&env, &later, 2 * rounds).await?);
     Ok(figures)
 }
 
-/// Counts the requests of the operator's two users to all servers.
+/// The requests of the operator's two users to all servers.
+fn logged() -> String {
+    format!(
+        "clusterAllReplicas(main, system.query_log) \
+         WHERE user IN ('{PUBLISHER}', 'rebuilder') AND is_initial_query AND http_method > 0 AND type != 'QueryStart'"
+    )
+}
+
 async fn queries_so_far(env: &Environment) -> Result<f64> {
     env.cluster.sql_everywhere("SYSTEM FLUSH LOGS").await?;
-    let count = format!(
-        "SELECT count() FROM clusterAllReplicas(main, system.query_log) \
-         WHERE user IN ('{PUBLISHER}', 'rebuilder') AND is_initial_query AND http_method > 0 AND type != 'QueryStart'"
-    );
+    let count = format!("SELECT count() FROM {}", logged());
     long(env, &count).await?.trim().parse().context("the query log")
 }

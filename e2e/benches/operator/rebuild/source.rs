@@ -35,19 +35,33 @@ pub async fn load(env: &Environment, shape: Shape, rows: u64) -> Result<()> {
         borders.extend(FEBRUARY_AND_MARCH);
     }
     borders.push(TIMES.end);
-    let inserts: Vec<_> = borders.windows(2).map(|it| load_partition(env, rows, it[0]..it[1])).collect();
+    let inserts: Vec<_> =
+        borders.windows(2).map(|it| load_partition(env, shape, rows, it[0]..it[1])).collect();
     stream::iter(inserts).buffer_unordered(INSERTS_AT_ONCE).try_collect::<()>().await?;
-    println!("  loaded {rows} rows of {shape:?} in {:.0?}", begun.elapsed());
+    let size = format!(
+        "SELECT formatReadableDecimalSize(sum(data_uncompressed_bytes)) FROM system.parts WHERE table = '{SOURCE}' AND active"
+    );
+    println!(
+        "  loaded {rows} rows of {shape:?}, {}, in {:.0?}",
+        long(env, &size).await?.trim(),
+        begun.elapsed()
+    );
     Ok(())
 }
 
 /// The rows come in key order, so the server neither sorts nor splits a block.
-async fn load_partition(env: &Environment, rows: u64, Range { start, end }: Range<u64>) -> Result<()> {
+async fn load_partition(
+    env: &Environment,
+    shape: Shape,
+    rows: u64,
+    Range { start, end }: Range<u64>,
+) -> Result<()> {
     let id_at = |time: u64| rows * (time - TIMES.start) / (TIMES.end - TIMES.start);
     let (first, count, seconds) = (id_at(start), id_at(end) - id_at(start), end - start);
+    let block_rows = if shape.is_wide() { 500_000 } else { 40_000_000 };
     let insert = format!(
         "INSERT INTO {DATABASE}.{SOURCE} (id, user_id, at) SETTINGS max_threads = 1, insert_deduplicate = 0, \
-         min_insert_block_size_rows = 40000000, min_insert_block_size_bytes = 1000000000 \
+         min_insert_block_size_rows = {block_rows}, min_insert_block_size_bytes = 1000000000 \
          SELECT number, intHash32(number) % 100000, toDateTime({start} + number * 7919 % {seconds}) FROM numbers({first}, {count})"
     );
     long(env, &insert).await.map(drop)

@@ -182,8 +182,8 @@ async fn judge(
         let started_seconds = run.record.started_seconds;
         let has_expired = first_unexpired_hour(started_seconds, server.now_seconds()) > contents.first_hour;
         if let Some(sealed) = contents.sum.filter(|_| run.record.counted || !has_expired)
-            && let Some(method) = &method_after_the_switch(run, server, table).await?
-            && method.criteria.revision == contents.revision
+            && let Some(method) = &mut method_after_the_switch(run, server, table).await?
+            && method.criteria.follow_revision(contents.revision)
         {
             let (sums, reader) =
                 (comparer.totals.parts_of_target(group), Reader { port: run.port, method, server });

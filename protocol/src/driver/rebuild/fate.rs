@@ -5,6 +5,7 @@ use super::run::Run;
 use super::stop::Step;
 use crate::driver::cas;
 use crate::driver::intent::{invariant, release};
+use crate::record::rebuild::Ending;
 use crate::record::{self, FullRecord, FullSlot};
 use crate::types::code::ErrorCode;
 use crate::types::identity::target_key;
@@ -25,6 +26,9 @@ pub(super) enum Fate {
 
 /// Also gives the target's record, if the publication holds it as `Prepared`.
 pub(super) async fn read_fate(run: &Run<'_, impl RebuildPort>) -> Step<(Fate, Option<FullSlot>)> {
+    if matches!(run.record.ending, Some(Ending::Switched { .. })) {
+        return Ok((Fate::Switched, None));
+    }
     let names = &run.record.names;
     let key = target_key(run.request.root, &names.cluster, &names.database, &names.target);
     let Some(found) = run.journal.read(&key.to_string()).await? else { return Ok((Fate::Unchanged, None)) };

@@ -241,7 +241,7 @@ impl<P: RebuildPort> Lifting<'_, '_, P> {
         paused.retain(|it| !it.table.contains(RETIRED_INFIX));
         // If another rebuild has the turn to pause, these tables may be its own. That rebuild then warns when it ends.
         if !paused.is_empty() && self.run.journal.turn().await?.1.is_none() {
-            let resets = Mark::ALL.map(Mark::setting).join(", ");
+            let resets = [Mark::Pause, Mark::Numbering, Mark::Hold].map(Mark::setting).join(", ");
             self.run.view.warnings.extend(paused.iter().take(COPIES_NAMED).map(|TableName { database, table }| {
                 format!("{database}.{table} was created from a paused table, and refuses inserts until you run on every replica: ALTER TABLE … RESET SETTING {resets}")
             }));

@@ -74,7 +74,7 @@ impl<'a> Pair<'a> {
     pub(super) fn keeps_options(&self, record: &Rebuild) -> Result<(), Finding> {
         let Both { old, new } = self.tables;
         let mut unequal = old.unequal_options(new);
-        for mark in [Mark::Hold, Mark::Numbering] {
+        for mark in [Mark::Hold, Mark::Numbering, Mark::Compact] {
             let own = self.tables.map(|table| {
                 if table.has(mark) {
                     record.remembered(self.server, table, mark)

@@ -46,6 +46,7 @@ impl<'l> Restoring<'_, 'l> {
         if record.ending.is_some() && fate != Fate::Dispatched && (fate != Fate::Switched || audit.is_some())
         {
             steps.push(self.changes(Mark::Hold, |table| is_own(table) && !self.is_new_target(table)));
+            steps.push(self.changes(Mark::Compact, is_own));
             steps.push(self.changes(Mark::Numbering, |table| {
                 (is_own(table) || self.is_marked_source(table)) && !(is_old(table) && audit == Some(false))
             }));

@@ -27,6 +27,8 @@ pub struct View {
     pub partitions: Option<Both<u64>>,
     pub volumes: Vec<Forecast>,
     pub threads: Option<u64>,
+    /// The memory limit of one statement.
+    pub memory_bytes: Option<u64>,
     /// A long scan of the keys, or the comparison, is running.
     pub is_proving: bool,
     /// Nothing refuses the rebuild, and it waits to be resumed.

@@ -12,17 +12,18 @@ use publication_protocol::types::identity::ServerUuid;
 
 /// Of a row of the target, as the candidate would store it. Defaults are left out, because they may differ each time.
 pub(super) fn old_hash(method: &Method) -> String {
-    hash(proved(method).map(|it| (&it.column, it.value())))
+    hash(proved(method).map(|it| (&it.column, it.value())), method.criteria.hashes_items)
 }
 
 pub(super) fn new_hash(method: &Method) -> String {
-    of_columns(proved(method).map(|it| &it.column))
+    hash(proved(method).map(|it| (&it.column, identifier(&it.column.name))), method.criteria.hashes_items)
 }
 
 /// Selects the name and the checksum of each proved column of these rows.
 pub(super) fn by_column(method: &Method, value: fn(&Inserted) -> String, rows: &str) -> String {
     let each = proved(method).filter(|it| it.column.has_stable_value()).map(|it| {
-        format!("({}, sum({}))", literal(&it.column.name), hash([(&it.column, value(it))].into_iter()))
+        let hash = hash([(&it.column, value(it))].into_iter(), method.criteria.hashes_items);
+        format!("({}, sum({hash}))", literal(&it.column.name))
     });
     format!(
         "SELECT __sum.1 AS __partition, toUInt64(0) AS __rows, __sum.2 AS __hash FROM (SELECT [{}] AS __sums FROM {rows}) ARRAY JOIN __sums AS __sum",
@@ -45,12 +46,13 @@ pub(super) fn sharding_key(method: &Method, sharding: &Sharding) -> String {
         None if method.mapping.new.merges_rows() => {
             format!("CAST(cityHash64({}), 'UInt64')", key_values(method, &method.criteria.identity.new))
         }
-        None => new_hash(method),
+        None => of_columns(proved(method).map(|it| &it.column)),
     }
 }
 
+/// The formula that every release has. A rebalance places rows by it, and a backfill's ledger stores its sums.
 pub(super) fn of_columns<'a>(columns: impl IntoIterator<Item = &'a Column>) -> String {
-    hash(columns.into_iter().map(|it| (it, identifier(&it.name))))
+    hash(columns.into_iter().map(|it| (it, identifier(&it.name))), false)
 }
 
 /// The arguments with which a function hashes these elements of a key.
@@ -69,14 +71,52 @@ fn proved(method: &Method) -> impl Iterator<Item = &Inserted> {
     inserted.filter(|it| it.column.is_stored() && it.source != Source::Output { is_repeatable: false })
 }
 
-fn hash<'a>(values: impl Iterator<Item = (&'a Column, String)>) -> String {
-    let each = values.filter(|(column, _)| column.has_stable_value()).map(|(column, value)| {
-        let data_type = Type::parse(&column.data_type);
-        if data_type.text.contains("AggregateFunction(") {
-            return hashable(&format!("finalizeAggregation({value})"), "");
-        }
-        let value = hashable(&canonical(&value, &data_type.text), &data_type.text);
-        if data_type.nullable { format!("ifNull(cityHash64({value}), 1)") } else { value }
-    });
+fn hash<'a>(values: impl Iterator<Item = (&'a Column, String)>, hashes_items: bool) -> String {
+    let each = values.filter(|(column, _)| column.has_stable_value());
+    let each = each.map(|(column, value)| argument(&value, &column.data_type, hashes_items));
     format!("CAST(cityHash64({}), 'UInt64')", Vec::from_iter(each).join(", "))
+}
+
+/// What the hash function gets for a value. It is never NULL. A sum of a map's entries does not depend on their order.
+fn argument(value: &str, data_type: &str, hashes_items: bool) -> String {
+    let data_type = Type::parse(data_type);
+    if data_type.text.contains("AggregateFunction(") {
+        return hashable(&format!("finalizeAggregation({value})"), "");
+    }
+    // Each level of lambdas needs its own names, and an inner type has a shorter text.
+    let [key, item] = ["__key", "__item"].map(|name| format!("{name}{}", data_type.text.len()));
+    let value = match (data_type.name.as_str(), data_type.arguments.as_slice()) {
+        ("Map", [keys, items]) if hashes_items => format!(
+            "arraySum(arrayMap(({key}, {item}) -> cityHash64({}, {}), mapKeys({value}), mapValues({value})))",
+            argument(&key, keys, true),
+            argument(&item, items, true)
+        ),
+        ("Array", [items]) if hashes_items => {
+            format!("arrayMap({item} -> cityHash64({}), {value})", argument(&item, items, true))
+        }
+        ("JSON", _) if hashes_items => format!("toString({value})"),
+        _ => hashable(&canonical(value, &data_type.text), &data_type.text),
+    };
+    if data_type.nullable { format!("ifNull(cityHash64({value}), 1)") } else { value }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // proves: Y-15
+    #[test]
+    fn the_formula_of_stored_sums_is_that_of_release_0_1_5() {
+        let columns = ["Map(String, UInt8)", "Array(UInt8)", "JSON", "Nullable(UInt8)"].map(|it| Column {
+            name: "c".into(),
+            data_type: it.into(),
+            ..Column::default()
+        });
+        assert_eq!(
+            of_columns(&columns),
+            "CAST(cityHash64(toString(tuple(arraySort(arrayMap(__item18 -> toString(__item18), \
+             arrayZip(mapKeys(`c`), mapValues(`c`)))))), toString(tuple(`c`)), \
+             toString(tuple(`c`)), ifNull(cityHash64(`c`), 1)), 'UInt64')"
+        );
+    }
 }

@@ -3,6 +3,7 @@
 mod builds;
 mod harmless;
 mod hidden;
+mod items;
 mod large;
 mod left_out;
 mod live;
@@ -24,6 +25,7 @@ pub const CASES: &[Case] = &[
     case("rebuild_compared_after_an_expired_log_entry", ONE_SERVER, |s| Box::pin(hidden::expired_entry(s))),
     case("rebuild_compared_after_overlapping_updates", ONE_SERVER, |s| Box::pin(updates::overlapping(s))),
     case("rebuild_compared_after_a_forgotten_mutation", ONE_SERVER, |s| Box::pin(updates::forgotten(s))),
+    case("rebuild_compared_after_changed_items", ONE_SERVER, |s| Box::pin(items::changed(s))),
     case("rebuild_compared_with_its_own_block_numbers", ONE_SERVER, |s| {
         Box::pin(harmless::own_block_numbers(s))
     }),

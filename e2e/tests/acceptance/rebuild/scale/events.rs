@@ -4,9 +4,11 @@ use super::query_log::{Work, at_most};
 use super::{NEW, OLD, load, rows, succeeds_with};
 use crate::rebuild::PAUSED;
 use crate::rebuild::bed::{LONG, USER};
-use crate::rebuild::trial::{SMALL_THRESHOLDS, Table, Trial, has_outcome};
+use crate::rebuild::trial::{SMALL_THRESHOLDS, Table, Trial, has_outcome, stops_with};
 use crate::stage::{Stage, expect};
 use publication_e2e::Result;
+use publication_e2e::kubernetes::Kind;
+use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM};
 use publication_e2e::proxy::{Fault, Rule, StatementKind};
 use serde_json::json;
 
@@ -30,6 +32,29 @@ pub async fn lack_of_memory(s: &mut Stage) -> Result<()> {
          WHERE user = '{USER}' AND query LIKE '%__differs%{{db}}%' AND read_rows >= 1000"
     );
     trial.has_rows(&comparisons, "SELECT 1, '4'").await
+}
+
+/// One row is larger than the memory limit. The rebuild continues once that is raised.
+// proves: Y-2
+pub async fn row_over_the_limit(s: &mut Stage) -> Result<()> {
+    s.allow_rebuilds(|cluster| cluster["spec"]["checks"] = json!({"maxMemoryBytes": 64 << 20})).await?;
+    let trial = Trial::new(s, "huge");
+    let columns = &format!("{}, body String", OLD.columns);
+    trial.create(Table { columns, ..OLD }, Table { columns, ..NEW }).await?;
+    let rows = format!("SELECT *, repeat(repeat('x', 100), if(id = 4, 1000000, 1)) FROM ({})", rows(10));
+    load(&trial, &rows).await?;
+    trial.start(json!({})).await?;
+    stops_with(&trial.outcome().await?, "Blocked", "checks.maxMemoryBytes")?;
+    let raised = json!({"spec": {"checks": {"maxMemoryBytes": 2_u64 << 30}}});
+    s.env.control_plane.merge_patch(Kind::Cluster, PLATFORM, CLUSTER_OBJECT, &raised).await?;
+    trial.change(json!({"cutover": "Automatic"})).await?;
+    has_outcome(&trial.ending().await?, &["Succeeded"])?;
+    trial
+        .has_rows(
+            "SELECT id, length(body) FROM {table}",
+            "SELECT 2 * number, if(number = 2, 100000000, 100) FROM numbers(10)",
+        )
+        .await
 }
 
 /// The candidate has merged the first slices of a part, and then that part merges. No row may be there twice, also without FINAL.

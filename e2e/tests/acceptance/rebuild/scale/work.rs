@@ -94,6 +94,36 @@ async fn wide_table(s: &Stage, threads: u32) -> Result<Work> {
     Work::of(&trial).await
 }
 
+/// In wide parts, one thread alone would need more than the default limit. The candidate asks for those, and must end with its own setting.
+// proves: Y-2
+pub async fn many_columns(s: &mut Stage) -> Result<()> {
+    const LIMIT: u64 = 2 << 30;
+    s.allow_rebuilds(|_| {}).await?;
+    let trial = Trial::new(s, "wide");
+    let attributes: String = (0..300).map(|n| format!(", attribute_{n} Nullable(UInt32)")).collect();
+    let columns = &format!("{}{attributes}", OLD.columns);
+    let keys = "ORDER BY (account, id) SETTINGS min_bytes_for_wide_part = 0";
+    trial.create(Table { columns, ..OLD }, Table { columns, keys, ..NEW }).await?;
+    let values: String = (0..300).map(|n| format!(", nullIf(toUInt32(account + {n}), 300)")).collect();
+    let rows = format!("SELECT *{values} FROM ({})", rows(200_000));
+    load(&trial, &rows).await?;
+    let definitions = trial.definitions(&trial.candidate).await?;
+    trial.start(json!({})).await?;
+    succeeds_with(&trial, &rows).await?;
+    trial.ends_as(&definitions).await?;
+    expect("the limit in the status", &trial.ending().await?["memoryBytes"], &json!(LIMIT))?;
+    at_most("bytes of memory", Work::of(&trial).await?.peak_memory, LIMIT)?;
+    let inserts = format!(
+        "SELECT DISTINCT Settings['max_memory_usage'], exception_code FROM system.query_log \
+         WHERE user = '{USER}' AND query_kind = 'Insert' AND query LIKE '%{{db}}%attribute_299%'"
+    );
+    expect(
+        "the limits and errors of the INSERTs",
+        &trial.sql(&inserts).await?.trim(),
+        &&*format!("{LIMIT}\t0"),
+    )
+}
+
 // proves: Y-2
 pub async fn large_part(s: &mut Stage) -> Result<()> {
     s.allow_rebuilds(|_| {}).await?;

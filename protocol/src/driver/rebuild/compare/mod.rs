@@ -123,7 +123,7 @@ impl Comparer {
                 parts: copier.tables.old.parts.digest(None),
                 sum: self.totals.of_target(step, at),
                 first_hour: step.first_hour(),
-                revision: method.criteria.revision,
+                revision: method.criteria.revision(),
             })
         };
         let contents = copiers.iter().enumerate().map(contents).collect();

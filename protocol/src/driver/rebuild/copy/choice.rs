@@ -2,7 +2,7 @@
 
 use super::pace::Work;
 use super::round::Round;
-use super::shortcuts::{FIRST_CHUNK_ROWS, LARGE_ROWS, lasts};
+use super::shortcuts::{FIRST_CHUNK, LARGE_ROWS, lasts};
 use crate::driver::rebuild::port::{Question, RebuildPort};
 use crate::driver::rebuild::stop::{Step, Stop};
 use crate::observation::parts::Ends;
@@ -81,8 +81,11 @@ async fn finds(
 fn limit(round: &Round<'_, '_, impl RebuildPort>, is_sorted: bool) -> Limit {
     let Round { run, method, .. } = round;
     let is_small = !run.record.has_copied() && round.shortcuts.may_skip_checksums(method, &run.record);
-    let max_rows = run.request.max_chunk_rows.into_iter().chain(is_small.then_some(FIRST_CHUNK_ROWS)).min();
+    let max_rows = run.request.max_chunk_rows.into_iter().chain(is_small.then_some(FIRST_CHUNK.rows)).min();
     let mut limit = round.pace.limit(method, is_sorted, max_rows, run.throttle());
+    if is_small {
+        limit.written.bytes = limit.written.bytes.min(FIRST_CHUNK.bytes);
+    }
     limit.written.bytes =
         limit.written.bytes.min(round.room.chunk_bytes() / run.record.linked(0).len() as u64);
     limit

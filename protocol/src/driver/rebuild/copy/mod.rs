@@ -25,6 +25,7 @@ use super::pair::Pair;
 use super::port::RebuildPort;
 use super::run::Run;
 use super::stop::Step;
+use crate::driver::rebuild::settings;
 use crate::observation::parts::Ends;
 use crate::observation::rebuild::TableSnapshot;
 use crate::rebuild::changes::void_all;
@@ -33,6 +34,7 @@ use crate::rebuild::method::Method;
 use crate::rebuild::tails::Tails;
 use crate::rebuild::{bulk, tails};
 use crate::record::rebuild::{Group, Stage};
+use crate::sql::marks::Mark;
 use choice::{confirmed_chunks, next_chunks};
 use cleanup::Cleaner;
 pub(super) use cleanup::{give_up_merged_tails, is_comparable};
@@ -108,6 +110,9 @@ impl CopyState {
         give_up_merged_tails(&mut run.record, method, &copiers);
         self.follow_dictionaries(run, method, &copiers).await?;
         let (pairs, is_paused) = (Pair::all(&run.record.names, &first)?, run.record.stage == Stage::Paused);
+        if method.writing.is_compact && !is_paused {
+            settings::set(run, Mark::Compact, true, pairs.iter().map(Pair::candidate).collect()).await?;
+        }
         self.room.update(run, &pairs).await?;
         if !is_paused
             && self.mover.is_due(&self.room)
@@ -207,7 +212,7 @@ impl CopyState {
         method: &Method,
         snapshot: &TableSnapshot,
     ) -> Step<bool> {
-        if self.mover.has_moved_all {
+        if self.mover.has_moved_all || self.room.servers.values().all(|it| it.volumes.len() < 2) {
             return Ok(false);
         }
         let pairs = Pair::all(&run.record.names, snapshot)?;

@@ -16,6 +16,8 @@ use crate::types::server_error::{MEMORY_LIMIT_EXCEEDED, S3_ERROR, TOO_MANY_BYTES
 const CHUNK: Size = Size { rows: 8 << 20, bytes: 1 << 30 };
 /// A chunk whose INSERT has an ORDER BY is smaller, because it is sorted in memory.
 const ORDERED_CHUNK: Size = Size { rows: 4 << 20, bytes: 256 << 20 };
+/// A view mostly takes little time for a row, so the reads between two chunks would otherwise cost as much as the chunks.
+const VIEW_CHUNK: Size = Size { rows: 32 << 20, ..CHUNK };
 /// A large part is copied in slices, and starts over if a merge replaces it. Larger slices finish sooner but need more memory, so
 /// they exceed the chunk sizes above only after this many restarts.
 const LOSSES_BY_CHANCE: u32 = 3;
@@ -85,7 +87,11 @@ impl Pace {
             grown(value, self.lost_slices.saturating_sub(LOSSES_BY_CHANCE)) >> self.halvings(Work::Copy)
         };
         let written = |value: Option<u64>| grown(value.unwrap_or(u64::MAX), self.lost_slices);
-        let size = if is_sorted { ORDERED_CHUNK } else { CHUNK };
+        let size = match &method.feed {
+            _ if is_sorted => ORDERED_CHUNK,
+            Some(feed) if !feed.relates_rows => VIEW_CHUNK,
+            _ => CHUNK,
+        };
         let throttled = throttle.map(|rate| scaled(rate, CHUNK_SECONDS, READS_PER_ROW));
         Limit {
             read: Size { rows: read(size.rows), bytes: read(size.bytes) },

@@ -4,7 +4,7 @@
 use crate::driver::rebuild::port::Tally;
 use crate::observation::parts::Parts;
 use crate::rebuild::changes::Partitions;
-use crate::rebuild::chunk::Chunk;
+use crate::rebuild::chunk::{Chunk, Size};
 use crate::rebuild::method::Method;
 use crate::record::rebuild::{Rebuild, Sum};
 use crate::types::canonical::Digest;
@@ -16,7 +16,7 @@ use std::ops::Range;
 pub(super) const LARGE_ROWS: u64 = 1 << 16;
 /// The first chunk is always verified by checksums. If later chunks can skip theirs,
 /// it is kept this small so that it costs little.
-pub(super) const FIRST_CHUNK_ROWS: u64 = 1 << 18;
+pub(super) const FIRST_CHUNK: Size = Size { rows: 1 << 18, bytes: 32 << 20 };
 /// A row whose TTL ends within this time may be deleted before the two tables are compared.
 const LASTING_SECONDS: u64 = 7 * 86_400;
 

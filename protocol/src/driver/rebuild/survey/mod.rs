@@ -31,6 +31,7 @@ use crate::observation::rebuild::{SnapshotRequest, TableSnapshot};
 use crate::observation::unread::read_failures;
 use crate::rebuild::backfill::all_at_once;
 use crate::rebuild::chunk::Size;
+use crate::rebuild::memory::Writing;
 use crate::rebuild::method::Method;
 use crate::rebuild::sources;
 use crate::rebuild::sources::Source;
@@ -200,7 +201,9 @@ pub(super) async fn survey(
     let (threads, of_threads) = threads::choose(request.max_threads, &described.allowances, size.bytes);
     view.threads = (threads > 0).then_some(threads);
     method.adapt_to(&described.profiles, &described.newer_settings, threads);
-    method.track_parts_of(&block_numbers::unnumbered(&scene.snapshot));
+    view.memory_bytes = threads::memory_limit(&described.allowances);
+    let writing = Writing::within(view.memory_bytes, threads, &method.mapping.new, size);
+    method.plan_the_copy(writing, &block_numbers::unnumbered(&scene.snapshot));
     method.select(request.filter.as_ref())?;
     if !has_begun {
         filter::try_condition(port, &method, &copiers).await?;
