@@ -1,5 +1,5 @@
 # Modelled on the sessions of PostHog: merges combine the Maps and Arrays of simple aggregate functions.
-# proves: Y-1
+# proves: Y-2, Y-15
 grants: [--rebuild-creates]
 steps:
   - sql: |

@@ -1,5 +1,5 @@
 # Modelled on the errors of Sentry's Snuba, with further types of items and of keys in Arrays and Maps, and with geo types.
-# proves: Y-1
+# proves: Y-2, Y-15
 grants: [--rebuild-creates]
 steps:
   - sql: |

@@ -1,5 +1,5 @@
 # A table of 163 columns and two projections has index_granularity_bytes = 0, so it cannot have compact parts.
-# proves: Y-1
+# proves: Y-2, Y-15
 grants: [--rebuild-creates]
 steps:
   - sql: |

@@ -1,5 +1,5 @@
 # Modelled on the histograms of OpenTelemetry's exporter: exemplars are a Nested with Maps and times, and a Map is in the new key.
-# proves: Y-1
+# proves: Y-2, Y-15
 grants: [--rebuild-creates]
 steps:
   - sql: |

@@ -1,6 +1,6 @@
 # Modelled on OpenTelemetry's logs with JSON attributes. JSON is also Nullable and inside Arrays, Maps and Tuples, with more paths
 # than it stores as columns.
-# proves: Y-1
+# proves: Y-2, Y-15
 notOn: "24.8"
 grants: [--rebuild-creates]
 steps:

@@ -1,6 +1,6 @@
 # A JSON column has 300 paths and more than 10 MiB. Its rows keep their values and the types of their paths, and no setting stays
 # behind.
-# proves: Y-1
+# proves: Y-2, Y-15
 notOn: "24.8"
 grants: [--rebuild-creates]
 steps:

@@ -1,5 +1,5 @@
 # Modelled on ClickHouse's proposal for semistructured columns: the items of Arrays and Maps are Dynamic or Variant.
-# proves: Y-1
+# proves: Y-2, Y-15
 notOn: "24.8"
 grants: [--rebuild-creates]
 steps:

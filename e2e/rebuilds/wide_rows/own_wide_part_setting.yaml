@@ -1,6 +1,6 @@
 # Modelled on PostHog's events with many materialized properties: a table of 163 columns and two projections keeps its own
 # min_bytes_for_wide_part, which the copy raises for a time.
-# proves: Y-1
+# proves: Y-2, Y-15
 grants: [--rebuild-creates]
 steps:
   - sql: |

@@ -1,5 +1,5 @@
 # Modelled on the observations of Langfuse: later versions replace rows with Maps, while the types of Maps and Arrays change.
-# proves: Y-1
+# proves: Y-2, Y-15
 steps:
   - sql: |
       CREATE TABLE target (id UInt64, version UInt8, deleted UInt8, metadata Map(String, String), usage Map(LowCardinality(String), UInt32),

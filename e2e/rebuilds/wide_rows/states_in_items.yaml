@@ -1,5 +1,5 @@
 # The items of Arrays and Maps are aggregate states, and Maps have keys that are floats, Tuples or Arrays.
-# proves: Y-1
+# proves: Y-2, Y-15
 grants: [--rebuild-creates]
 steps:
   - sql: |
