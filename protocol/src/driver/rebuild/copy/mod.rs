@@ -212,7 +212,7 @@ impl CopyState {
         method: &Method,
         snapshot: &TableSnapshot,
     ) -> Step<bool> {
-        if self.mover.has_moved_all || self.room.servers.values().all(|it| it.volumes.len() < 2) {
+        if self.mover.has_moved_all {
             return Ok(false);
         }
         let pairs = Pair::all(&run.record.names, snapshot)?;
