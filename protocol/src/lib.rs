@@ -7,7 +7,6 @@
 #![warn(missing_docs, unreachable_pub)]
 
 // Each folder imports only from those above it; tests/layers.rs of the operator checks that.
-#[doc(hidden)]
 pub mod types;
 
 #[doc(hidden)]

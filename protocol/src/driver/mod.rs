@@ -12,7 +12,6 @@ pub mod intent;
 pub mod loss;
 mod moves;
 pub mod placement;
-#[doc(hidden)]
 pub mod ports;
 #[doc(hidden)]
 pub mod prune;

@@ -1,6 +1,7 @@
 //! Names, digests, codes, rules, findings and limits. Every other folder builds on these.
 
 pub mod canonical;
+#[doc(hidden)]
 pub mod cause;
 pub mod code;
 pub mod finding;
@@ -9,5 +10,7 @@ pub mod limits;
 pub mod phase;
 pub mod remedies;
 pub mod rule;
+#[doc(hidden)]
 pub mod server_error;
+#[doc(hidden)]
 pub mod text;
