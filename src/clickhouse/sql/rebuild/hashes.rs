@@ -50,7 +50,7 @@ pub(super) fn sharding_key(method: &Method, sharding: &Sharding) -> String {
     }
 }
 
-/// The formula that every release has. A rebalance places rows by it, and a backfill's ledger stores its sums.
+/// The formula of release 0.1.5. A rebalance places rows by it, and a backfill's ledger stores its sums.
 pub(super) fn of_columns<'a>(columns: impl IntoIterator<Item = &'a Column>) -> String {
     hash(columns.into_iter().map(|it| (it, identifier(&it.name))), false)
 }
