@@ -1,7 +1,11 @@
-# Real ClickHouse servers and Keeper on pods. Untested (docs/internals/testing.md): the project has no registry to pull from, so
-# it only runs when somebody starts it.
+# The tests in pods, on the official images of ClickHouse and Keeper, which no other run uses. The workflow has not yet been run on GitHub.
 name: e2e-kind
 on:
+  push:
+    tags: ['v*']
+  # The images' tags move with each patch release of ClickHouse.
+  schedule:
+    - cron: '17 3 * * 1'
   workflow_dispatch: {}
 permissions:
   contents: read
@@ -18,6 +22,8 @@ jobs:
         clickhouse: ["24.8", "25.8", "26.3", "26.8"]
     steps:
       - uses: actions/checkout@v4
+        # The upgrade case builds the last release from the history.
+        with: {persist-credentials: false, fetch-depth: 0}
       # docker, rustup and Python are on the runner. Go builds kind.
       - uses: actions/setup-go@v5
         with: {go-version: "1.26", cache: false}

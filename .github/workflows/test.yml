@@ -34,6 +34,8 @@ jobs:
           restore-keys: test-
       # tools/setup unpacks promtool from the distribution's packages.
       - run: sudo apt-get update
+      # The cases of tiered storage mount a small disk in a user namespace, which Ubuntu's AppArmor denies by default.
+      - run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - run: mkdir -p ~/.cache/publication-operator && .ci/run
       - uses: actions/upload-artifact@v4
         if: always()
