@@ -58,6 +58,7 @@ spec:
                     would not fit the new columns. `LostHistory`: a backfill drops keys or lowers totals, `where` leaves rows behind, or `definition` has a new or shorter TTL. `MixedReads`: while the shards of a rebalance
                     switch, a query can count moved rows twice or not at all. `OtherBatches`: a view's totals depend on how rows are split into inserts, and a
                     backfill splits them differently. `UncheckedKeys`: the rows that arrive after the main copy merge by the new keys without a scan, as those after the switch do.
+                    `RepeatedRows`: with `replicate`, a row that several copies have counts once for each.
                   enum:
                   - LostInserts
                   - RepeatedInserts
@@ -67,8 +68,9 @@ spec:
                   - MixedReads
                   - OtherBatches
                   - UncheckedKeys
+                  - RepeatedRows
                   type: string
-                maxItems: 8
+                maxItems: 9
                 type: array
               approval:
                 description: |-
@@ -218,7 +220,7 @@ spec:
                 minLength: 1
                 type: string
               definition:
-                description: The new table, which the `rebuildUser` creates. What is left out stays as the target has it. A backfill or a rebalance needs none.
+                description: The new table, which the `rebuildUser` creates. What is left out stays as the target has it. With `backfill`, `rebalance` or `replicate`, none is needed.
                 properties:
                   engine:
                     description: The engine, such as `ReplacingMergeTree(version)`. It is replicated if the target is, or if its name says so.
@@ -302,6 +304,9 @@ spec:
                 - message: 'rebalance is immutable: create a new TableRebuild'
                   reason: FieldValueForbidden
                   rule: self == oldSelf
+              replicate:
+                description: 'Gives each shard one replicated table with the rows of all its plain copies. Write it as `replicate: {}`.'
+                type: object
               retain:
                 description: How long the old table is kept. Defaults to `retain` of the access entry, or else to a day.
                 properties:
@@ -344,10 +349,10 @@ spec:
             type: object
             x-kubernetes-validations:
             - message: 'spec: only suspend, cutover, maxPauseSeconds, maxBytesPerSecond, maxChunkRows, maxThreads, accept and backfill.keepPartitions can change: create a new TableRebuild for the rest'
-              rule: self.clusterRef == oldSelf.clusterRef && self.database == oldSelf.database && self.target == oldSelf.target && (!has(self.candidate) || !has(oldSelf.candidate) || self.candidate == oldSelf.candidate) && [has(self.candidate), has(self.definition), has(self.approval), has(self.dropColumns), has(self.columns), has(self.checks), has(self.retain), has(self.backfill), has(self.rebalance), has(self.where)] == [has(oldSelf.candidate), has(oldSelf.definition), has(oldSelf.approval), has(oldSelf.dropColumns), has(oldSelf.columns), has(oldSelf.checks), has(oldSelf.retain), has(oldSelf.backfill), has(oldSelf.rebalance), has(oldSelf.where)]
+              rule: self.clusterRef == oldSelf.clusterRef && self.database == oldSelf.database && self.target == oldSelf.target && (!has(self.candidate) || !has(oldSelf.candidate) || self.candidate == oldSelf.candidate) && [has(self.candidate), has(self.definition), has(self.approval), has(self.dropColumns), has(self.columns), has(self.checks), has(self.retain), has(self.backfill), has(self.rebalance), has(self.where), has(self.replicate)] == [has(oldSelf.candidate), has(oldSelf.definition), has(oldSelf.approval), has(oldSelf.dropColumns), has(oldSelf.columns), has(oldSelf.checks), has(oldSelf.retain), has(oldSelf.backfill), has(oldSelf.rebalance), has(oldSelf.where), has(oldSelf.replicate)]
             - fieldPath: .definition
               message: 'definition: a rebuild needs exactly one new table (Y-16): give either definition, or a candidate that you have created'
-              rule: 'has(self.candidate) ? !has(self.definition) : has(self.definition) || has(self.backfill) || has(self.rebalance) || has(self.where)'
+              rule: 'has(self.candidate) ? !has(self.definition) : has(self.definition) || has(self.backfill) || has(self.rebalance) || has(self.where) || has(self.replicate)'
             - fieldPath: .candidate
               message: 'candidate: must begin with the target''s name followed by ''__pub_'' (A-8): create the empty table as TARGET__pub_SUFFIX'
               rule: '!has(self.candidate) || self.candidate.startsWith(self.target + ''__pub_'')'
@@ -360,6 +365,9 @@ spec:
             - fieldPath: .where
               message: 'where: a rebalance moves every row (Y-18): leave out where, and filter the rows with a rebuild of its own'
               rule: '!has(self.where) || !has(self.rebalance)'
+            - fieldPath: .replicate
+              message: 'replicate: nothing else changes (Y-21): leave out definition, columns, dropColumns, where, backfill and rebalance, and give those a rebuild of their own'
+              rule: '!has(self.replicate) || !(has(self.definition) || has(self.columns) || has(self.dropColumns) || has(self.where) || has(self.backfill) || has(self.rebalance))'
           status:
             default:
               observedGeneration: -1
@@ -458,6 +466,13 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              copies:
+                description: The plain copies that `replicate` unites, each with its rows, and how many of a sample are on another copy too.
+                items:
+                  maxLength: 256
+                  type: string
+                maxItems: 64
+                type: array
               error:
                 description: What the rebuild waits for, or why it has failed.
                 properties:
@@ -621,6 +636,9 @@ spec:
                 description: How many inserts of each user got error 252 or 741 because of a pause, by the query logs. Each retry counts again.
                 maxProperties: 16
                 type: object
+              replicated:
+                description: The operator applies `replicate`. Release 0.1.5 ignores that field, and never sets this one.
+                type: boolean
               retainedTable:
                 description: The name of the old table. It is set once the new table is the target.
                 maxLength: 256
@@ -714,6 +732,9 @@ spec:
         - spec
         title: TableRebuild
         type: object
+        x-kubernetes-validations:
+        - message: 'status: an operator up to 0.1.5 ignores spec.replicate, so nothing was replicated (Y-21): upgrade the operator'
+          rule: '!has(self.spec.replicate) || !has(self.status) || !has(self.status.outcome) || self.status.outcome != ''Succeeded'' || has(self.status.replicated)'
     served: true
     storage: true
     subresources:

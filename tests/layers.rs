@@ -127,8 +127,8 @@ fn files_of_the_rebuild_import_only_earlier_ones() {
 #[test]
 fn decisions_of_the_rebuild_import_only_earlier_ones() {
     let order = "risk block_numbers column query expression aggregates side narrow_sum mapping filter dictionaries redesign query_log kafka \
-                 refresh inserts writers workload threads unit chunk memory tails sources division identity criteria sharding feed \
-                 history method lookup changes replay bulk expiry storage crowding backfill rebalance";
+                 refresh inserts writers workload threads unit chunk memory tails sources division identity criteria sharding copies feed \
+                 history method lookup changes replay bulk expiry storage crowding backfill rebalance replicate";
     assert_order("protocol/src/rebuild", "crate::rebuild::", &Vec::from_iter(order.split(' ')));
 }
 

@@ -47,6 +47,9 @@ pub struct Args {
     /// Also print the grants that a rebalance needs.
     #[arg(long)]
     rebalance: bool,
+    /// Also print the grants that `replicate` needs. They include those of --rebuild-creates.
+    #[arg(long)]
+    replicate: bool,
     /// Also let each rebuildUser create the new table, which a rebuild without a candidate needs.
     #[arg(long)]
     rebuild_creates: bool,
@@ -157,7 +160,12 @@ async fn gather(args: &Args) -> Result<Report, Failure> {
         report.statements.extend(for_following(&report.user));
     }
     report.statements.extend(for_other_users(&client, &object, &report.user).await);
-    let extras = Extras { backfill: args.backfill, rebalance: args.rebalance, creates: args.rebuild_creates };
+    let extras = Extras {
+        backfill: args.backfill,
+        rebalance: args.rebalance,
+        replicate: args.replicate,
+        creates: args.rebuild_creates || args.replicate,
+    };
     if extras.backfill || extras.rebalance || extras.creates {
         report.statements.extend(for_each_rebuild_user(&client, &object, extras).await?);
     }
@@ -265,9 +273,14 @@ async fn for_other_users(client: &Client, object: &ExtendedCluster, operator: &s
     all
 }
 
-/// Everything that rebuilds, backfills and rebalances need in all databases of the object.
+/// Everything that rebuilds of every variant need in all databases of the object.
 pub(super) fn for_rebuilds(object: &PublicationCluster, user: &str, operator: &str) -> Vec<Statement> {
-    for_rebuilds_with(object, user, operator, Extras { backfill: true, rebalance: true, creates: true })
+    for_rebuilds_with(
+        object,
+        user,
+        operator,
+        Extras { backfill: true, rebalance: true, replicate: true, creates: true },
+    )
 }
 
 /// What the command adds to [`report`] for a `rebuildUser`, with these of its options.
@@ -326,6 +339,7 @@ fn for_query_log(operator: &str) -> Statement {
 pub struct Extras {
     pub backfill: bool,
     pub rebalance: bool,
+    pub replicate: bool,
     pub creates: bool,
 }
 
@@ -366,6 +380,9 @@ fn for_extras(
             reason("CREATE TEMPORARY TABLE", Rule::Y14, "an INSERT into a table function needs it"),
         ];
         others.push(on_everything(user, sends));
+    } else if extras.replicate {
+        let why = "the rebuildUser compares the copies with clusterAllReplicas()";
+        others.push(on_everything(user, vec![reason("REMOTE", Rule::Y21, why)]));
     }
     if extras.creates {
         in_databases.push(reason("CREATE TABLE", Rule::Y16, "the rebuildUser creates the candidate"));

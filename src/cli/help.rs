@@ -8,6 +8,7 @@ pub(super) const FOR_AUTHORS: &[&str] = &[
     "rebuild",
     "backfill",
     "rebalance",
+    "replicate",
     "rollback",
     "tables",
     "history",
@@ -48,6 +49,10 @@ const REBALANCE: &[(&str, &str)] = &[
     ("Move rows to a new shard, or follow the rebalance that is running", "--accept MixedReads"),
     ("End the rebalance that is running", "--cancel"),
 ];
+const REPLICATE: &[(&str, &str)] = &[
+    ("Show the rows of each copy, and what the copies share", "--dry-run"),
+    ("Give every replica the rows of all copies. With only a database, do so for all its tables", ""),
+];
 
 pub(super) fn arranged(command: Command, called: Called) -> Command {
     let (header, literal) = (*command.get_styles().get_header(), *command.get_styles().get_literal());
@@ -78,6 +83,7 @@ pub(super) fn arranged(command: Command, called: Called) -> Command {
             "rebuild" => with_examples(one, "shop.events", REBUILD),
             "backfill" => with_examples(one, "shop.daily", BACKFILL),
             "rebalance" => with_examples(one, "shop.events", REBALANCE),
+            "replicate" => with_examples(one, "shop.events", REPLICATE),
             _ => one,
         })
 }
@@ -101,7 +107,7 @@ mod tests {
     #[test]
     fn every_example_is_a_valid_command_line() {
         let command = Called::Operator.command();
-        for name in ["publish", "rebuild", "backfill", "rebalance"] {
+        for name in ["publish", "rebuild", "backfill", "rebalance", "replicate"] {
             let text = command.find_subcommand(name).unwrap().get_long_about().unwrap().to_string();
             for example in text.split("\n  # ").skip(1) {
                 let line = example.split_once('\n').unwrap().1;

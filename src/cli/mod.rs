@@ -1,7 +1,7 @@
 //! This folder is the command line. `parser` lists the commands, and this file runs the one that was typed.
 //!
 //! The commands are `adjudicate`, `approve`, `completion`, `doctor`, `explain`, `grants`, `history` (with rollback), `init`,
-//! `inspect`, `placement` (reclaim), `plan`, `prune`, `publish`, `rebuild` (with backfill and rebalance), `receipt`, `repair`,
+//! `inspect`, `placement` (reclaim), `plan`, `prune`, `publish`, `rebuild` (with backfill, rebalance and replicate), `receipt`, `repair`,
 //! `run`, `status` and `tables`.
 //!
 //! The other files are shared helpers, and import no command. For example, `access` connects to Kubernetes, `named` and `target`
@@ -114,6 +114,7 @@ pub fn main(cli: Cli) -> ExitCode {
         Command::Rebuild(args) => return rebuild::main(&args),
         Command::Backfill(args) => return Task::Backfill.main(*args),
         Command::Rebalance(args) => return Task::Rebalance.main(*args),
+        Command::Replicate(args) => return Task::Replicate.main(*args),
         Command::Plan(args) => return plan::main(&args),
         Command::Status(args) => return status::main(&args),
         Command::Approve(args) => return approve::main(&args),

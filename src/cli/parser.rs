@@ -58,6 +58,9 @@ pub(super) enum Command {
     /// Move each row of a table to the shard that its Distributed table selects, while clients insert.
     #[command(after_help = Task::Rebalance.exit_codes(), mut_args = |arg| Task::Rebalance.option(arg))]
     Rebalance(Box<rebuild::Args>),
+    /// Turn the plain copies of a table, or of a database's tables, into one replicated table, while clients insert.
+    #[command(after_help = Task::Replicate.exit_codes(), mut_args = |arg| Task::Replicate.option(arg))]
+    Replicate(Box<rebuild::Args>),
     /// Check whether a publication would be admitted, and show the statements that would run. Read-only.
     #[command(after_help = "Exit code: 0 admissible, 1 blocked, 2 waiting, 3 could not tell.")]
     Plan(plan::Args),

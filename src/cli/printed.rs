@@ -131,6 +131,13 @@ fn next_word(text: &str) -> Option<(&str, &str)> {
     Some(text.split_at(text.find(|c: char| !c.is_ascii_alphanumeric() && c != '-').unwrap_or(text.len())))
 }
 
+/// Y-21: why a table whose copies were united cannot get its old tables back.
+pub(super) fn no_way_back(table: &str) -> String {
+    format!(
+        "replicate has united the copies of {table}, and its rows cannot be divided among the servers again, so there is no way back"
+    )
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

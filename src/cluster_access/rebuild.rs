@@ -110,6 +110,7 @@ pub(crate) fn request(
         RebuildRisk::MixedReads => Risk::MixedReads,
         RebuildRisk::OtherBatches => Risk::OtherBatches,
         RebuildRisk::UncheckedKeys => Risk::UncheckedKeys,
+        RebuildRisk::RepeatedRows => Risk::RepeatedRows,
     };
     let created = object.creation_timestamp().map_or(0, |at| at.0.as_millisecond());
     Ok(Request {
@@ -139,6 +140,7 @@ pub(crate) fn request(
         max_chunk_rows: spec.max_chunk_rows.and_then(|it| it.try_into().ok()),
         max_threads: spec.max_threads.and_then(|it| it.try_into().ok()),
         filter: spec.filter.clone(),
+        replicates: spec.replicate.is_some(),
         manual: spec.cutover == Some(Cutover::Manual),
         only_compares: cfg!(debug_assertions) && object.annotations().contains_key(ONLY_COMPARISON),
         threshold_halvings: if cfg!(debug_assertions) && object.annotations().contains_key(SMALL_THRESHOLDS) {
@@ -153,7 +155,11 @@ pub(crate) fn request(
 /// Two objects with the same digest ask for the same change. The control table stores it, so it must not change (Y-20).
 pub(crate) fn digest(object: &TableRebuild) -> Digest {
     let (spec, namespace) = (&object.spec, object.namespace());
-    let variant = json!([spec.backfill.is_some(), spec.rebalance]);
+    let variant = if spec.replicate.is_some() {
+        json!("replicate")
+    } else {
+        json!([spec.backfill.is_some(), spec.rebalance])
+    };
     let mut change =
         json!([variant, spec.definition, spec.candidate, spec.columns, spec.drop_columns, spec.filter]);
     change.sort_all_objects();
@@ -247,6 +253,7 @@ pub(crate) fn from_record(record: &Rebuild, root: RootId, wish: Wish) -> Request
         max_chunk_rows: None,
         max_threads: None,
         filter: None,
+        replicates: record.replicates,
         manual: true,
         only_compares: false,
         threshold_halvings: 0,

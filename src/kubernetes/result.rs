@@ -17,7 +17,7 @@ use std::fmt::Debug;
 pub(crate) const RESULT_ANNOTATION: &str = "clickhouse.dpone.dev/result";
 
 /// The fields that say how an object of any kind has ended, and those that `history`, `rollback` and approvals read.
-const FIELDS: [&str; 20] = [
+const FIELDS: [&str; 21] = [
     "outcome",
     "phase",
     "classification",
@@ -33,6 +33,7 @@ const FIELDS: [&str; 20] = [
     "retained",
     "retainedTable",
     "lateRows",
+    "replicated",
     // The rows of a set and of a prune have these too.
     "database",
     "target",

@@ -332,7 +332,8 @@ impl Target {
             let (database, table) = (&self.database, &self.table);
             return Err(Error::Refused(format!(
                 "{shown} has {groups} separate copies on the {} shard(s) of {}, so its replicas do not replicate each other. \
-                 Stop its writers, create the replicated table {shown}{CANDIDATE_INFIX}new on every server, and insert the rows of all copies that are to stay. \
+                 To give every replica the rows of all plain copies, run `publication-operator replicate {shown}`. \
+                 To keep only some rows, stop its writers, create the replicated table {shown}{CANDIDATE_INFIX}new on every server, and insert those. \
                  Then replace the copies with `publication-operator publish --database {database} --target {table} --candidate {table}{CANDIDATE_INFIX}new --min-rows 1`. \
                  That needs accept.unreplicatedTargets in the PublicationCluster",
                 layout.shards, self.cluster

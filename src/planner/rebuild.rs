@@ -82,8 +82,14 @@ fn parse(value: &Value, namespace: Option<String>) -> Result<TableRebuild, Findi
     let cluster = &object.spec.cluster_ref;
     object_names(&object.metadata, &cluster.name, cluster.namespace.as_deref())?;
     let spec = &object.spec;
-    let is_implied = spec.candidate.is_none()
-        && (spec.backfill.is_some() || spec.rebalance.is_some() || spec.filter.is_some());
+    let changes_rows = spec.backfill.is_some() || spec.rebalance.is_some() || spec.filter.is_some();
+    let changes_columns =
+        spec.definition.is_some() || !spec.columns.is_empty() || !spec.drop_columns.is_empty();
+    if spec.replicate.is_some() && (changes_rows || changes_columns) {
+        let message = "replicate: nothing else changes; leave out definition, columns, dropColumns, where, backfill and rebalance";
+        return Err(Rule::Y21.blocks(ErrorCode::SpecInvalid, message));
+    }
+    let is_implied = spec.candidate.is_none() && (changes_rows || spec.replicate.is_some());
     if spec.candidate.is_some() == spec.definition.is_some() && !is_implied {
         let message = "definition: give either definition, or a candidate that you have created";
         return Err(Rule::Y16.blocks(ErrorCode::SpecInvalid, message));

@@ -37,7 +37,7 @@ fn every_rule_of_the_protocol_has_one_line() {
         ("V", 4),
         ("W", 5),
         ("X", 6),
-        ("Y", 20),
+        ("Y", 21),
     ];
     let mut wanted: BTreeSet<String> = ["E", "F", "H", "api"].map(str::to_owned).into();
     wanted.extend(sections.iter().flat_map(|(s, count)| (1..=*count).map(move |n| format!("{s}-{n}"))));

@@ -77,7 +77,7 @@ impl Reader {
             .replace(" --apply", " --apply --yes")
             .replace("operator reclaim", "operator reclaim --yes");
         // A busy machine needs a longer pause.
-        for task in ["operator rebuild", "operator backfill", "operator rebalance"] {
+        for task in ["operator rebuild", "operator backfill", "operator rebalance", "operator replicate"] {
             text = text.replace(task, &format!("{task} --yes --max-pause 60s"));
         }
         text

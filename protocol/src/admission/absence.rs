@@ -79,7 +79,7 @@ impl Absence {
             (terms.distribute_by.is_some(), "it has distributeBy"),
             (
                 record.generations().iter().any(|it| it.rebalanced),
-                "a rebalance has moved rows between the shards",
+                "a rebalance or replicate has moved rows between the servers",
             ),
             (!is_recorded, "the replicas have changed since the table was retained"),
             (

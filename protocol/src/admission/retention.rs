@@ -58,6 +58,20 @@ pub(crate) fn restored<'a>(
     Ok(wanted)
 }
 
+/// Y-21: fails if the generation is the plain copies that a union has replaced. `recorded` is the inventory that its identities follow.
+pub(crate) fn check_undivided(kept: &Retained, recorded: &Inventory) -> Result<(), Finding> {
+    let were_copies = kept.identities.iter().flatten().all(|it| !it.is_replicated())
+        && recorded.shards().iter().any(|shard| shard.len() > 1);
+    if !(kept.rebalanced && were_copies) {
+        return Ok(());
+    }
+    let message = format!(
+        "restore.operationId: replicate has united the copies that are retained as {}, and each has only some of the rows, so there is no way back",
+        kept.name
+    );
+    Err(Rule::Y21.blocks(ErrorCode::GenerationNotRetained, message))
+}
+
 fn not_retained(names: &Names, operation: Digest) -> Finding {
     let message = format!(
         "restore.operationId: {} does not retain the table that operation {} replaced; it has expired, was restored, or was never kept",

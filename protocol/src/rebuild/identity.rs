@@ -61,7 +61,7 @@ impl Scan {
     pub(crate) fn finding(
         &self,
         mapping: &Mapping,
-        crosses_shards: bool,
+        pools_rows: bool,
         server: &str,
         listing: Option<String>,
     ) -> Finding {
@@ -74,15 +74,15 @@ impl Scan {
                 "a key's rows on its right shard do not continue those on another, so their order is unknown; note its present state, DELETE the key on all shards, and insert that state with insert_deduplicate = 0{}",
                 if values.is_empty() { String::new() } else { format!(", or {accept} if cancelling rows have other values than their states") }
             ),
-            Self::Joined { .. } if crosses_shards && mapping.new.family != Family::Replacing => format!(
-                "rows with the same key differ in {}, and on one shard a merge keeps only one value; add that to the sorting key first, or {accept}",
+            Self::Joined { .. } if pools_rows && mapping.new.family != Family::Replacing => format!(
+                "rows with the same key differ in {}, and in one table a merge keeps only one value; add that to the sorting key first, or {accept}",
                 mapping.new.arbitrary_columns().unwrap_or_default().join(" or ")
             ),
-            Self::Joined { .. } if crosses_shards => format!(
+            Self::Joined { .. } if pools_rows => format!(
                 "several shards have rows with the same key; to keep the highest version, and of equal ones the row that is on its right shard, {accept}"
             ),
-            Self::Tied { .. } if crosses_shards => {
-                "shards have different rows with the same key and version, and nothing says which is newer; DELETE the older one".to_owned()
+            Self::Tied { .. } if pools_rows => {
+                "servers have different rows with the same key and version, and nothing says which is newer; DELETE the older one".to_owned()
             }
             Self::Joined { .. } if mapping.new.sign().is_some() => {
                 "rows with different old keys would cancel each other, also with Deduplication; keep every column of the old keys".to_owned()

@@ -1,6 +1,7 @@
 //! Decides how the rows of one table are copied into another, or refuses if the copy cannot be exact (Y-2, Y-5).
 
 use super::column::Column;
+use super::copies::Copies;
 use super::criteria::{Content, Criteria};
 use super::division::{common_elements, leading_elements, unchanged_elements};
 use super::expression::{is_clock, reads};
@@ -79,9 +80,10 @@ pub struct Method {
     pub old_partition: Option<String>,
     pub criteria: Criteria,
     pub(crate) warnings: Vec<String>,
-    /// Whether this is a plain rebuild, a backfill or a rebalance. A backfill's own method copies only `keepPartitions`, and holds a
+    /// Whether this is a plain rebuild, a backfill, a rebalance or a union. A backfill's own method copies only `keepPartitions`, and holds a
     /// further method for each view.
     pub variant: Variant<Recomputation, Sharding>,
+    pub copies: Copies,
     /// In a backfill, this is the materialized view whose query computes the copied rows.
     pub feed: Option<Feed>,
     /// Only the rows that match this condition from `spec.where` are read (Y-18).
@@ -294,7 +296,7 @@ impl Method {
         }
     }
 
-    /// Whether this method is that of a plain rebuild, and not of a backfill or a rebalance.
+    /// Whether this method is that of a plain rebuild, and not of a backfill, a rebalance or a union.
     pub fn is_of_a_rebuild(&self) -> bool {
         self.variant.keeps_rows_in_place() && self.feed.is_none()
     }
@@ -321,9 +323,9 @@ impl Method {
         self.each_in_use().any(|it| it.criteria.needs_the_log)
     }
 
-    /// Gives the `_shard_num` of this server in a query across shards, or 0 if this method does not cross shards.
+    /// Gives the `_shard_num` of this server in a query across servers, or 0 if this method has no such query.
     pub fn shard_of(&self, server: &ServerUuid) -> u64 {
-        self.variant.rebalance().map_or(0, |it| it.shard_of(server))
+        self.variant.rebalance().map_or_else(|| self.copies.number_of(server), |it| it.shard_of(server))
     }
 
     /// Whether no merge changes the row count of either table.

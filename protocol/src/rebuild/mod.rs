@@ -1,6 +1,6 @@
 //! The decisions of a table rebuild that need no server: how rows are copied into the new table, how the two tables are compared,
 //! and what the switch does to clients that insert. `crate::driver::rebuild` runs the steps, and explains the project's words.
-//! The *target* is the old, live table, and the *candidate* is the new one. Comments cite the rules Y-1 to Y-20 of `docs/protocol.md`.
+//! The *target* is the old, live table, and the *candidate* is the new one. Comments cite the rules Y-1 to Y-21 of `docs/protocol.md`.
 //!
 //! Each file imports only from those before it in this table, which `tests/layers.rs` checks. Start reading at `method`.
 //!
@@ -16,12 +16,12 @@
 //! | `workload` | making inserts wait during the switch |
 //! | `threads`, `unit`, `chunk`, `memory`, `tails`, `sources` | how many threads the copy gets, and which rows of which table it takes next |
 //! | `division`, `identity`, `criteria` | splitting large queries, finding rows that would merge wrongly, and what is compared |
-//! | `sharding`, `feed`, `history` | the data that describes a rebalance or a backfill |
+//! | `sharding`, `copies`, `feed`, `history` | the data that describes a rebalance, a union or a backfill |
 //! | `method` | the whole plan for a copy, which combines the above |
 //! | `lookup` | cheaper checks for the keys of new rows |
 //! | `changes`, `replay`, `bulk`, `expiry` | what mutations, merges and TTLs mean for rows that are already copied |
 //! | `storage`, `crowding` | disk space, and limits on the number of parts |
-//! | `backfill/`, `rebalance` | turning a plan into a backfill through materialized views, or into a move between shards |
+//! | `backfill/`, `rebalance`, `replicate/` | turning a plan into a backfill through materialized views, a move between shards, or a union of plain copies |
 #![allow(missing_docs)]
 
 pub(crate) mod aggregates;
@@ -31,6 +31,7 @@ pub(crate) mod bulk;
 pub(crate) mod changes;
 pub mod chunk;
 pub mod column;
+pub mod copies;
 pub mod criteria;
 pub mod crowding;
 pub(crate) mod dictionaries;
@@ -54,6 +55,7 @@ pub(crate) mod rebalance;
 pub mod redesign;
 pub mod refresh;
 pub(crate) mod replay;
+pub mod replicate;
 pub mod risk;
 pub mod sharding;
 pub mod side;

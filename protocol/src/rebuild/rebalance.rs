@@ -77,44 +77,50 @@ impl Sharding {
         (!keeps_keys_together).then(|| why.to_owned())
     }
 
-    /// Turns `method` into a rebalance. It adds the checks for rows with the same key on different shards, which will merge once they
-    /// are on one shard (Y-11).
+    /// Turns `method` into a rebalance.
     pub(crate) fn extend(self, method: &mut Method, deduplicates: bool) {
-        let (mapping, new) = (&method.mapping, &method.mapping.new);
-        let identity = Both { old: vec!["_shard_num".to_owned()], new: method.criteria.identity.old.clone() };
+        method.pool_keys(deduplicates);
+        method.variant = Variant::Rebalance(self);
+        if method.mapping.old.family == Family::Collapsing {
+            method.pass = Pass::Staying { after: Box::new(Method { pass: Pass::Moving, ..method.clone() }) };
+            method.scans.clear();
+        }
+    }
+}
+
+impl Method {
+    /// Adds the checks for rows with the same key on different servers, which will merge once they are in one table (Y-11).
+    pub(super) fn pool_keys(&mut self, deduplicates: bool) {
+        let (mapping, new) = (&self.mapping, &self.mapping.new);
+        let identity = Both { old: vec!["_shard_num".to_owned()], new: self.criteria.identity.old.clone() };
         let version = mapping.on_old(new.version().or(new.sign()).map_or("0", |it| it));
         match (new.family, deduplicates) {
             (Family::Plain, _) => {}
             (Family::Summing | Family::Aggregating, _) => {
-                method.criteria = Criteria::of(mapping, true, true);
-                method.scans.extend(Scan::of_narrow_sums(mapping, identity.clone()));
+                self.criteria = Criteria::of(mapping, true, true);
+                self.scans.extend(Scan::of_narrow_sums(mapping, identity.clone()));
                 if let Some(names) = new.arbitrary_columns().filter(|_| !deduplicates) {
                     let old = names.into_iter().map(|it| mapping.on_old(&identifier(it))).collect();
-                    method.scans.push(Scan::Joined { identity: Both { old, ..identity } });
+                    self.scans.push(Scan::Joined { identity: Both { old, ..identity } });
                 }
             }
             // The rows of a VersionedCollapsingMergeTree cancel each other in any order.
             (Family::Replacing, true) | (Family::VersionedCollapsing, _) => {
-                method.criteria.regroups = true;
-                method.scans.push(Scan::Tied { identity, version });
+                self.criteria.regroups = true;
+                self.scans.push(Scan::Tied { identity, version });
             }
             (Family::Replacing, false) => {
                 let warning = "the rebalance fails if an update has gone to another shard than its row, unless you accept Deduplication";
-                method.warnings.push(warning.to_owned());
-                method.scans.push(Scan::Joined { identity });
+                self.warnings.push(warning.to_owned());
+                self.scans.push(Scan::Joined { identity });
             }
             (Family::Collapsing, _) => {
                 let (mut values, sign) =
                     (mapping.old.columns.clone(), mapping.old.sign().and_then(|it| bare(it)));
                 values.retain(|it| !deduplicates && it.is_ordinary() && Some(&it.name) != sign.as_ref());
-                method.criteria.regroups = true;
-                method.scans.push(Scan::Unchained { identity, sign: version, values });
+                self.criteria.regroups = true;
+                self.scans.push(Scan::Unchained { identity, sign: version, values });
             }
-        }
-        method.variant = Variant::Rebalance(self);
-        if method.mapping.old.family == Family::Collapsing {
-            method.pass = Pass::Staying { after: Box::new(Method { pass: Pass::Moving, ..method.clone() }) };
-            method.scans.clear();
         }
     }
 }

@@ -43,7 +43,8 @@ pub(crate) fn periods(inlets: &Inlets, activity: &ActivityAnswer) -> BTreeMap<Ta
     forwarders.filter_map(|it| Some((it.name.clone(), period(&it.clause)?))).collect()
 }
 
-fn period(create: &str) -> Option<u64> {
+/// Gives the seconds between two refreshes, or `None` unless this creates a refreshable view.
+pub(super) fn period(create: &str) -> Option<u64> {
     let tokens = lex(create);
     // The first six tokens are `CREATE MATERIALIZED VIEW db.name`. In a refreshable view, REFRESH and then EVERY or AFTER follow.
     let [keyword, _, schedule @ ..] = tokens.get(6..)? else { return None };

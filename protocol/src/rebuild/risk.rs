@@ -21,4 +21,6 @@ pub enum Risk {
     /// Rows that arrive late in the copy are not checked for unintended merges under the new keys, just like rows that arrive after the
     /// switch.
     UncheckedKeys,
+    /// A row that several plain copies of a table have counts once for each of them in the replicated table.
+    RepeatedRows,
 }

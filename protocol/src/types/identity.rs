@@ -15,6 +15,12 @@ pub const PARTITION_INFIX: &str = "__part_";
 pub const RETIRED_INFIX: &str = "__retired_";
 /// Separates a target's name from the rest of a name that a repair gives.
 pub const REPAIR_INFIX: &str = "__pub_fix_";
+
+/// Whether this is the name of a candidate, or of a table that the operator has made beside a target.
+#[doc(hidden)]
+pub fn is_derived(table: &str) -> bool {
+    [CANDIDATE_INFIX, PARTITION_INFIX, RETIRED_INFIX].iter().any(|infix| table.contains(infix))
+}
 /// Begins every correlation token, whatever the operation.
 pub const TOKEN_PREFIX: &str = "chpub1";
 

@@ -72,7 +72,7 @@ pub(crate) const SHARD_ROWS: &str = "Load the missing rows into each shard, for 
 pub(crate) const EMPTY_SHARD: &str = "Load that shard's rows, for example through a Distributed table over the candidate. If the shard is meant to be empty, create a new object with `rows.allowEmptyShards: true`.";
 
 /// P-3.
-pub(crate) const UNREPLICATED_TARGET: &str = "Each replica may have rows that the others lack, and the publication drops them all. If that is intended, set `accept.unreplicatedTargets: true` in the PublicationCluster.";
+pub(crate) const UNREPLICATED_TARGET: &str = "Each replica may have rows that the others lack, and the publication drops them all. If that is intended, set `accept.unreplicatedTargets: true` in the PublicationCluster. To keep them, run `replicate` first.";
 
 /// B-8: Keeper keeps the count, and it only grows.
 pub const LOST_PARTS: &str =

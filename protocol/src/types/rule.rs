@@ -249,6 +249,8 @@ pub enum Rule {
     B11,
     #[strum(serialize = "O-3")]
     O3,
+    #[strum(serialize = "Y-21")]
+    Y21,
 }
 
 impl Rule {

@@ -100,6 +100,7 @@ impl Objects {
             accepted: self.accepted.clone(),
             max_pause_ms: self.max_pause_ms,
             bytes_per_second: None,
+            replicates: false,
             manual: self.is_manual,
             only_compares: self.only_compares,
             threshold_halvings: 0,

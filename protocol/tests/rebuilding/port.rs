@@ -32,6 +32,7 @@ use publication_protocol::rebuild::method::Method;
 use publication_protocol::rebuild::query_log::{Seen, Writer};
 use publication_protocol::rebuild::redesign::clue::Clue;
 use publication_protocol::rebuild::refresh::Refresh;
+use publication_protocol::rebuild::replicate::readers::Configuration;
 use publication_protocol::rebuild::side::Structure;
 use publication_protocol::rebuild::storage::Storage;
 use publication_protocol::rebuild::workload::{Occupant, Scheduler, Traffic};
@@ -293,6 +294,14 @@ impl RebuildPort for Ports {
 
     async fn read_on_first(&self, key: &str) -> Option<(ServerUuid, Option<VersionedRow>)> {
         self.worker.read_exact(&uuid(0), key).await
+    }
+
+    async fn configurations(&self) -> Result<BTreeMap<ServerUuid, Configuration>, Finding> {
+        unreachable!("no simulated rebuild has `replicate`")
+    }
+
+    async fn readers_of_all_replicas(&self, _: &Names, _: u64) -> Result<BTreeSet<String>, Finding> {
+        unreachable!("no simulated rebuild has `replicate`")
     }
 
     async fn has_table_setting(&self, _: &str) -> bool {

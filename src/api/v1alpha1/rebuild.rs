@@ -17,6 +17,7 @@ use std::collections::BTreeMap;
 /// The object stays until the tables have their settings back.
 pub(crate) const REBUILD_FINALIZER: &str = "clickhouse.dpone.dev/rebuild";
 pub(crate) const REBUILD_WRITERS_MAX: usize = 16;
+pub(crate) const REBUILD_COPIES_MAX: usize = 64;
 pub(crate) const REBUILD_VOLUMES_MAX: usize = 8;
 pub(crate) const REBUILD_CHANGES_MAX: usize = 64;
 pub(crate) const REBUILD_CHANGE_BYTES_MAX: usize = 1024;
@@ -33,6 +34,9 @@ pub(crate) const REBUILD_CHANGE_BYTES_MAX: usize = 1024;
     category = "publication",
     namespaced,
     status = "TableRebuildStatus",
+    validation = Rule::new(
+        "!has(self.spec.replicate) || !has(self.status) || !has(self.status.outcome) || self.status.outcome != 'Succeeded' || has(self.status.replicated)"
+    ).message("status: an operator up to 0.1.5 ignores spec.replicate, so nothing was replicated (Y-21): upgrade the operator"),
     doc = "Copies a table that takes inserts into an empty table with another definition, pauses the inserts briefly, and publishes the new table. Runs once, like a Job.",
     printcolumn(name = "Target", type_ = "string", json_path = ".spec.target"),
     printcolumn(name = "Phase", type_ = "string", json_path = ".status.phase"),
@@ -50,13 +54,13 @@ pub(crate) const REBUILD_CHANGE_BYTES_MAX: usize = 1024;
 #[x_kube(validation = Rule::new(
     "self.clusterRef == oldSelf.clusterRef && self.database == oldSelf.database && self.target == oldSelf.target && \
      (!has(self.candidate) || !has(oldSelf.candidate) || self.candidate == oldSelf.candidate) && \
-     [has(self.candidate), has(self.definition), has(self.approval), has(self.dropColumns), has(self.columns), has(self.checks), has(self.retain), has(self.backfill), has(self.rebalance), has(self.where)] == \
-     [has(oldSelf.candidate), has(oldSelf.definition), has(oldSelf.approval), has(oldSelf.dropColumns), has(oldSelf.columns), has(oldSelf.checks), has(oldSelf.retain), has(oldSelf.backfill), has(oldSelf.rebalance), has(oldSelf.where)]"
+     [has(self.candidate), has(self.definition), has(self.approval), has(self.dropColumns), has(self.columns), has(self.checks), has(self.retain), has(self.backfill), has(self.rebalance), has(self.where), has(self.replicate)] == \
+     [has(oldSelf.candidate), has(oldSelf.definition), has(oldSelf.approval), has(oldSelf.dropColumns), has(oldSelf.columns), has(oldSelf.checks), has(oldSelf.retain), has(oldSelf.backfill), has(oldSelf.rebalance), has(oldSelf.where), has(oldSelf.replicate)]"
 ).message(
     "spec: only suspend, cutover, maxPauseSeconds, maxBytesPerSecond, maxChunkRows, maxThreads, accept and backfill.keepPartitions can change: create a new TableRebuild for the rest"
 ))]
 #[x_kube(validation = Rule::new(
-    "has(self.candidate) ? !has(self.definition) : has(self.definition) || has(self.backfill) || has(self.rebalance) || has(self.where)"
+    "has(self.candidate) ? !has(self.definition) : has(self.definition) || has(self.backfill) || has(self.rebalance) || has(self.where) || has(self.replicate)"
 ).field_path(".definition").message(
     "definition: a rebuild needs exactly one new table (Y-16): give either definition, or a candidate that you have created"
 ))]
@@ -72,6 +76,11 @@ pub(crate) const REBUILD_CHANGE_BYTES_MAX: usize = 1024;
 #[x_kube(validation = Rule::new("!has(self.where) || !has(self.rebalance)").field_path(".where").message(
     "where: a rebalance moves every row (Y-18): leave out where, and filter the rows with a rebuild of its own"
 ))]
+#[x_kube(validation = Rule::new(
+    "!has(self.replicate) || !(has(self.definition) || has(self.columns) || has(self.dropColumns) || has(self.where) || has(self.backfill) || has(self.rebalance))"
+).field_path(".replicate").message(
+    "replicate: nothing else changes (Y-21): leave out definition, columns, dropColumns, where, backfill and rebalance, and give those a rebuild of their own"
+))]
 pub(crate) struct TableRebuildSpec {
     /// The PublicationCluster. The access entry of this namespace and database must have a `rebuildUser`.
     pub cluster_ref: ClusterRef,
@@ -81,7 +90,7 @@ pub(crate) struct TableRebuildSpec {
     /// The table that takes the inserts. On shards, the local table.
     #[schemars(length(min = 1, max = 200))]
     pub target: String,
-    /// The new table, which the `rebuildUser` creates. What is left out stays as the target has it. A backfill or a rebalance needs none.
+    /// The new table, which the `rebuildUser` creates. What is left out stays as the target has it. With `backfill`, `rebalance` or `replicate`, none is needed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = rules::immutable("definition", "create a new TableRebuild"))]
     #[x_kube(validation = Rule::new("!has(self.sql) || !(has(self.orderBy) || has(self.partitionBy) || has(self.engine))").message(
@@ -116,6 +125,9 @@ pub(crate) struct TableRebuildSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = rules::immutable("rebalance", "create a new TableRebuild"))]
     pub rebalance: Option<Rebalance>,
+    /// Gives each shard one replicated table with the rows of all its plain copies. Write it as `replicate: {}`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replicate: Option<Replicate>,
     /// If the switch has not begun this long after inserts were paused, the operator lets them in again and tries later. Defaults to 10.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 600))]
@@ -142,7 +154,7 @@ pub(crate) struct TableRebuildSpec {
     pub suspend: bool,
     /// Risks that would otherwise block the rebuild.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[schemars(length(max = 8))]
+    #[schemars(length(max = 9))]
     pub accept: Vec<RebuildRisk>,
     /// Tests that the candidate must pass when it has caught up, before inserts are paused.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -200,6 +212,9 @@ pub(crate) struct Rebalance {
     pub database: Option<String>,
 }
 
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct Replicate {}
+
 /// `Automatic` (the default) switches as soon as the copy has caught up. `Manual` stays caught up until you change it to `Automatic`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub(crate) enum Cutover {
@@ -214,6 +229,7 @@ pub(crate) enum Cutover {
 /// would not fit the new columns. `LostHistory`: a backfill drops keys or lowers totals, `where` leaves rows behind, or `definition` has a new or shorter TTL. `MixedReads`: while the shards of a rebalance
 /// switch, a query can count moved rows twice or not at all. `OtherBatches`: a view's totals depend on how rows are split into inserts, and a
 /// backfill splits them differently. `UncheckedKeys`: the rows that arrive after the main copy merge by the new keys without a scan, as those after the switch do.
+/// `RepeatedRows`: with `replicate`, a row that several copies have counts once for each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub(crate) enum RebuildRisk {
     LostInserts,
@@ -224,6 +240,7 @@ pub(crate) enum RebuildRisk {
     MixedReads,
     OtherBatches,
     UncheckedKeys,
+    RepeatedRows,
 }
 
 /// `Pending`: the target has not been touched. `Verifying`: the operator scans the keys or compares the tables. `CaughtUp`: it copies new rows as they
@@ -311,6 +328,13 @@ pub(crate) struct TableRebuildStatus {
     /// The operator applies `where`. Release 0.1.4 ignores that field, and never sets this one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub filtered: bool,
+    /// The operator applies `replicate`. Release 0.1.5 ignores that field, and never sets this one.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub replicated: bool,
+    /// The plain copies that `replicate` unites, each with its rows, and how many of a sample are on another copy too.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = REBUILD_COPIES_MAX), inner(length(max = 256)))]
+    pub copies: Vec<String>,
     /// The rows of the old table that do not match `where`, counted without FINAL after the switch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rows_left_behind: Option<i64>,

@@ -96,6 +96,7 @@ async fn members(connection: &Arc<Connection>, object: &PublicationCluster, seen
             .extend(databases::checks(&MemberCatalog::new(Arc::clone(connection)), object, &inventory).await);
         seen.notes.extend(tables::checks(connection, object, &inventory).await);
         seen.notes.extend(super::marks::checks(connection, object).await);
+        seen.notes.extend(super::copies::check(connection, object, &inventory).await);
     }
     seen.notes.extend(settings::keeper_map(connection, seen).await);
     seen.checkup = Some(checkup(connection).await);

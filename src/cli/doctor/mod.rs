@@ -1,6 +1,7 @@
 //! The `doctor` command runs the operator's checks on a PublicationCluster. It only reads, unless it is asked for a self-test.
 
 mod cluster;
+mod copies;
 mod databases;
 mod definitions;
 mod evidence;

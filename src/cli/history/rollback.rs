@@ -7,6 +7,7 @@ use crate::cli::exit::{self, REFUSED};
 use crate::cli::failure::Stop;
 use crate::cli::named;
 use crate::cli::output::note;
+use crate::cli::printed::no_way_back;
 use crate::cli::printed::shell_word;
 use crate::cli::publish::{Connection, Place, adjust};
 use crate::cli::submit::{Options, Rows, Spec, Submission, duration};
@@ -209,6 +210,9 @@ async fn how_to_keep(submission: &Submission<'_>, table: &Table, old: &str) -> R
     let rebuild = rebuilds
         .iter()
         .find(|it| it.status.iter().any(|status| status.retained_table.as_deref() == Some(old)));
+    if rebuild.iter().flat_map(|it| &it.status).any(|it| !it.copies.is_empty()) {
+        return Err(Stop::Refused(no_way_back(&table.name())));
+    }
     let which = format!("{} -n {}", shell_word(&table.name()), submission.namespace());
     let undo = format!("run `publication-operator rebuild {which} --undo`");
     Ok(match rebuild.map(|it| variant(&it.spec)) {

@@ -6,6 +6,7 @@ use super::subject::Subject;
 use crate::api::{Rebalance, RebuildDefinition, TableRebuild};
 use crate::cli::failure::Stop;
 use crate::cli::output::note;
+use crate::cli::printed::no_way_back;
 use crate::cli::submit::DRY_RUN;
 use crate::cli::target::{Table, Wanted, published, uuid};
 use crate::cluster_access::rebuild::redesign;
@@ -155,6 +156,10 @@ fn replaced_table<'a>(subject: &'a Subject<'_>) -> Result<&'a str, Stop> {
             all.iter().rfind(|(it, its)| it.additions().rebuild.is_some() && uuid(its) == uuid(last))?;
         last.retained.iter().find(|kept| Some(&kept.operation_id) == rebuild.operation_id.as_ref())
     });
+    let mut statuses = subject.rebuilds.iter().flat_map(|it| &it.status).filter(|it| !it.copies.is_empty());
+    if found.is_some_and(|kept| statuses.any(|it| it.retained_table.as_ref() == Some(&kept.table))) {
+        return Err(Stop::Refused(format!("--undo: {}", no_way_back(&subject.table.name()))));
+    }
     found.map(|kept| kept.table.as_str()).ok_or_else(|| {
         Stop::Refused(format!(
             "--undo: no rebuild in namespace {} made the present {} and still retains its old table. Pass the old definition as --definition",

@@ -9,6 +9,9 @@ use std::time::Duration;
 pub(super) fn preview(spec: &TableRebuildSpec, status: &TableRebuildStatus) -> String {
     let mut lines = Vec::from_iter(status.warnings.iter().map(|it| format!("warning: {it}.")));
     lines.extend(spec.filter.iter().map(|it| format!("Only rows that match are copied: {it}")));
+    if !status.copies.is_empty() {
+        lines.push(format!("Copies:\n  {}", status.copies.join("\n  ")));
+    }
     let limit = if spec.filter.is_some() { "at most " } else { "" };
     let (rows, bytes) = (status.rows_left.unwrap_or(0), size(status.bytes_left.unwrap_or(0)));
     lines.push(format!("To copy: {limit}{rows} rows, {bytes} uncompressed."));

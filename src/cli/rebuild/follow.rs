@@ -54,9 +54,9 @@ pub(super) async fn follow(subject: &Subject<'_>, mut object: TableRebuild) -> R
     tell_object(subject, &object).map(|()| exit_code(status.outcome))
 }
 
-/// The table has the definition already, so there is no object. That is a success only with `--if-changed`.
+/// The table has the definition already, so there is no object. That is a success only with `--if-changed`, and for `replicate`.
 pub(super) fn unchanged(subject: &Subject<'_>) -> Result<u8, Stop> {
-    if !subject.args.if_changed {
+    if !(subject.args.if_changed || subject.args.replicate) {
         let remedy = if subject.args.undo {
             "To undo a backfill or a rebalance, restore the view, the sharding key or the weights, and run it again"
         } else {
@@ -69,19 +69,23 @@ pub(super) fn unchanged(subject: &Subject<'_>) -> Result<u8, Stop> {
         json!({"phase": RebuildPhase::Completed, "outcome": Outcome::Succeeded, "conditions": [ready]});
     let document =
         json!({"namespace": subject.kube.namespace(), "name": null, "spec": null, "status": status});
-    tell(&document, subject.args.output, |_| screen(&nothing_to_do(&subject.table.name())))?;
+    tell(&document, subject.args.output, |_| {
+        screen(&nothing_to_do(&subject.table.name(), subject.args.replicate))
+    })?;
     Ok(0)
 }
 
 /// Ends a dry run that nothing has refused.
 pub(super) fn could_start(subject: &Subject<'_>, object: &TableRebuild) -> Result<u8, Stop> {
-    let text = format!("Dry run: the {} could start. Nothing was changed.", command_of(&object.spec));
+    let kind = if object.spec.replicate.is_some() { "rebuild" } else { command_of(&object.spec) };
+    let text = format!("Dry run: the {kind} could start. Nothing was changed.");
     tell(&document(object), subject.args.output, |_| screen(&text))?;
     Ok(0)
 }
 
-fn nothing_to_do(table: &str) -> String {
-    format!("{table} has this definition already. Nothing was copied.")
+fn nothing_to_do(table: &str, replicates: bool) -> String {
+    let state = if replicates { "is replicated" } else { "has this definition" };
+    format!("{table} {state} already. Nothing was copied.")
 }
 
 /// Names the rebuild, and lists the changes that its object tells of.
@@ -139,7 +143,7 @@ fn summary(object: &TableRebuild, status: &TableRebuildStatus) -> String {
     // Without an option, `backfill` and `rebalance` would start anew if this rebuild has ended by then.
     let (command, follow) = (typed(command_of(spec), object), typed("rebuild", object));
     match status.outcome {
-        Some(Outcome::Succeeded) if is_unchanged(status) => nothing_to_do(&name),
+        Some(Outcome::Succeeded) if is_unchanged(status) => nothing_to_do(&name, status.replicated),
         Some(Outcome::Succeeded) => switched(object, status),
         Some(Outcome::Failed) if status.retained_table.is_some() => {
             format!("{}\nFailed: {problem}", switched(object, status))
@@ -354,6 +358,13 @@ fn switched(object: &TableRebuild, status: &TableRebuildStatus) -> String {
         ("the rows of its views on every replica", String::new())
     } else if let Some(mixed) = status.mixed_reads_milliseconds.as_ref().map(shown) {
         ("each row on its shard", format!("\nReads across shards could be wrong for at most {mixed}."))
+    } else if !status.copies.is_empty() {
+        (
+            "the rows of all copies on every replica",
+            " Each server keeps its own copy under that name.".to_owned(),
+        )
+    } else if status.replicated {
+        ("its rows in a replicated table", String::new())
     } else {
         ("its new definition on every replica", way_back(object))
     };

@@ -1,11 +1,12 @@
-//! The `rebuild`, `backfill` and `rebalance` commands start, follow and control the TableRebuild of a table.
+//! The `rebuild`, `backfill`, `rebalance` and `replicate` commands start, follow and control the TableRebuild of a table.
 //!
 //! `subject` finds the table. With a new definition, `start` creates the object, whose fields come from `spec`. If there is a
 //! ClickHouse login, it first creates the `candidate`. Without a definition, the options change, `cancel` or `lift` the table's last
-//! rebuild. Then `follow` shows its progress. Rules Y-1 to Y-20.
+//! rebuild. Then `follow` shows its progress. Rules Y-1 to Y-21.
 
 mod cancel;
 mod candidate;
+mod database;
 mod figures;
 mod follow;
 mod lift;
@@ -37,7 +38,7 @@ use subject::Subject;
 
 pub(super) const EXIT_CODES: &str = "Exit code: 0 Succeeded or done as asked, 1 Failed, refused or not confirmed, 2 not finished yet, 3 could not tell or interrupted, 4 Blocked. See docs/guides/rebuild.md.";
 
-const RISKS: [&str; 8] = [
+const RISKS: [&str; 9] = [
     "LostInserts",
     "RepeatedInserts",
     "Deduplication",
@@ -46,6 +47,7 @@ const RISKS: [&str; 8] = [
     "MixedReads",
     "OtherBatches",
     "UncheckedKeys",
+    "RepeatedRows",
 ];
 
 const CHANGE: &str = "The new definition";
@@ -123,6 +125,9 @@ pub(super) struct Args {
     /// Move each row to the shard that the Distributed table selects. If several are over the table, pass one of them as the target.
     #[arg(long, conflicts_with = "undo", hide = true)]
     rebalance: bool,
+    /// Only the command `replicate` sets this.
+    #[arg(skip)]
+    replicate: bool,
     /// A risk that would otherwise block the rebuild. Repeat it, or separate risks with commas.
     #[arg(long, value_name = "RISK", value_delimiter = ',', value_parser = PossibleValuesParser::new(RISKS).try_map(|risk| serde_json::from_value::<RebuildRisk>(risk.into())), help_heading = PACE)]
     accept: Vec<RebuildRisk>,
@@ -259,6 +264,7 @@ impl Args {
             || self.undo
             || self.backfill
             || self.rebalance
+            || self.replicate
             || !self.drop_column.is_empty()
             || !self.set.is_empty()
     }

@@ -2,7 +2,7 @@
 
 use super::Args;
 use super::subject::Subject;
-use crate::api::{Backfill, Cutover, Retain, TableRebuildSpec};
+use crate::api::{Backfill, Cutover, Replicate, Retain, TableRebuildSpec};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use serde_json::{Map, Value, json};
 
@@ -18,6 +18,7 @@ pub(super) fn new(subject: &Subject<'_>) -> TableRebuildSpec {
         columns: args.set.iter().cloned().collect(),
         filter: args.filter.clone(),
         backfill: args.backfill.then(|| Backfill { keep_partitions: Vec::new() }),
+        replicate: args.replicate.then_some(Replicate {}),
         retain: args.retain.map(Retain::of),
         suspend: true,
         ..TableRebuildSpec::default()

@@ -49,8 +49,10 @@ pub(super) async fn start(subject: &Subject<'_>, checks: Vec<Value>) -> Result<O
     if !checks.is_empty() {
         manifest["spec"]["checks"] = Value::Array(checks);
     }
-    // Only ClickHouse knows the old definition for an undo, and the Distributed table for a rebalance.
-    let object = if args.connection.has_login() || args.undo || args.rebalance {
+    // The operator defines the candidate of `replicate`. Only ClickHouse knows the old definition for an undo, and the Distributed table for a rebalance.
+    let object = if args.replicate {
+        Some(candidate::post(subject, &manifest).await?)
+    } else if args.connection.has_login() || args.undo || args.rebalance {
         candidate::create(subject, manifest, definition).await?
     } else {
         manifest["spec"]["definition"] = json!(definition);
@@ -77,6 +79,7 @@ async fn join(
         && spec.drop_columns == subject.args.drop_column
         && spec.filter == subject.args.filter
         && spec.columns.is_empty()
+        && spec.replicate.is_none()
         && variant(spec) == Variant::Plain;
     if !(subject.args.if_changed && is_equal) {
         return Err(Stop::Refused(format!(
@@ -199,12 +202,21 @@ async fn checked(subject: &Subject<'_>, object: &TableRebuild) -> Result<TableRe
                 if (subject.args.filter.is_some() || now.spec.filter.is_some()) && !status.filtered {
                     return Err(Stop::Refused(UNCONFIRMED_FILTER.to_owned()));
                 }
+                if subject.args.replicate && !status.replicated {
+                    return Err(Stop::Refused(
+                        "the operator or its CRD is too old for replicate; upgrade both".to_owned(),
+                    ));
+                }
                 return Ok(status.clone());
             }
             Some(status) if status.outcome.is_some() => {
-                let writers: String =
-                    status.writers.iter().map(|writer| format!("\nWriter: {writer}")).collect();
-                return Err(Stop::Refused(format!("{}{writers}\nNothing was rebuilt.", problem(status))));
+                let writers =
+                    String::from_iter(status.writers.iter().map(|writer| format!("\nWriter: {writer}")));
+                let copies = String::from_iter(status.copies.iter().map(|copy| format!("\nCopy on {copy}")));
+                return Err(Stop::Refused(format!(
+                    "{}{copies}{writers}\nNothing was rebuilt.",
+                    problem(status)
+                )));
             }
             Some(status) if begun.elapsed() > PATIENCE.1 => {
                 return Err(Stop::Unknown(format!(

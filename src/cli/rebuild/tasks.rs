@@ -1,4 +1,4 @@
-//! `backfill` and `rebalance` are `rebuild` with one option implied, and without the options that do not go with that one.
+//! `backfill`, `rebalance` and `replicate` are `rebuild` with one option implied, and without the options that do not go with that one.
 
 use super::subject::Subject;
 use super::{Args, EXIT_CODES, act, has_ended};
@@ -16,6 +16,7 @@ use std::process::ExitCode;
 pub(in crate::cli) enum Task {
     Backfill,
     Rebalance,
+    Replicate,
 }
 
 /// An option's name, and the test whether it was given.
@@ -26,6 +27,7 @@ pub(in crate::cli) fn command_of(spec: &TableRebuildSpec) -> &'static str {
     match variant(spec) {
         Variant::Backfill(_) => Task::Backfill.name(),
         Variant::Rebalance(_) => Task::Rebalance.name(),
+        _ if spec.replicate.is_some() => Task::Replicate.name(),
         _ => "rebuild",
     }
 }
@@ -35,28 +37,37 @@ impl Task {
         match self {
             Self::Backfill => "backfill",
             Self::Rebalance => "rebalance",
+            Self::Replicate => "replicate",
         }
     }
 
     pub(in crate::cli) fn exit_codes(self) -> String {
-        EXIT_CODES.replace("rebuild.md", if self == Self::Backfill { "backfill.md" } else { "shards.md" })
+        let guide = if self == Self::Rebalance { "shards" } else { self.name() };
+        EXIT_CODES.replace("rebuild.md", &format!("{guide}.md"))
     }
 
     /// These options of `rebuild` are hidden and refused, because clap cannot remove an option from a command.
     fn foreign_options(self) -> Vec<Foreign> {
-        let of_both: [Foreign; 4] = [
+        let of_all: [Foreign; 4] = [
             ("backfill", |args| args.backfill),
             ("rebalance", |args| args.rebalance),
             ("undo", |args| args.undo),
             ("if-changed", |args| args.if_changed),
         ];
-        let mut options = Vec::from(of_both);
-        match self {
-            Self::Backfill => options.push(("set", |args| !args.set.is_empty())),
-            Self::Rebalance => {
-                options.push(("keep-partitions", |args| !args.keep_partitions.is_empty()));
-                options.push(("where", |args| args.filter.is_some()));
-            }
+        let mut options = Vec::from(of_all);
+        if self != Self::Rebalance {
+            options.push(("set", |args| !args.set.is_empty()));
+        }
+        if self != Self::Backfill {
+            options.push(("keep-partitions", |args| !args.keep_partitions.is_empty()));
+            options.push(("where", |args| args.filter.is_some()));
+        }
+        if self == Self::Replicate {
+            options.push(("order-by", |args| args.order_by.is_some()));
+            options.push(("partition-by", |args| args.partition_by.is_some()));
+            options.push(("engine", |args| args.engine.is_some()));
+            options.push(("definition", |args| args.definition.is_some()));
+            options.push(("drop-column", |args| !args.drop_column.is_empty()));
         }
         options
     }
@@ -64,12 +75,20 @@ impl Task {
     /// Adapts an option of `rebuild`. None requires a new definition here, because the command itself is the change.
     pub(in crate::cli) fn option(self, arg: Arg) -> Arg {
         let is_foreign = self.foreign_options().iter().any(|(name, _)| arg.get_long() == Some(name));
+        if self == Self::Replicate && arg.get_id() == "target" {
+            let help =
+                "The table, or a database for all its plain tables. Listing those needs a ClickHouse login";
+            return arg.value_name("DATABASE[.TABLE]").help(help);
+        }
         arg.hide(is_foreign).requires(Resettable::Reset)
     }
 
     pub(in crate::cli) fn main(self, args: Args) -> ExitCode {
         match self.foreign_options().iter().find(|(_, is_given)| is_given(&args)) {
             Some((option, _)) => usage_error(&format!("{} has no option --{option}", self.name())),
+            None if self == Self::Replicate && args.database.is_none() && !args.target.contains('.') => {
+                exit::run(super::database::replicate(args))
+            }
             None => exit::run(self.run(args)),
         }
     }
@@ -109,6 +128,7 @@ impl Task {
         match self {
             Self::Backfill => args.backfill = starts,
             Self::Rebalance => args.rebalance = starts,
+            Self::Replicate => args.replicate = starts,
         }
     }
 }

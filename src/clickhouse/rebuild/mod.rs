@@ -42,6 +42,7 @@ use publication_protocol::rebuild::method::Method;
 use publication_protocol::rebuild::query_log::{Seen, Writer};
 use publication_protocol::rebuild::redesign::clue::Clue;
 use publication_protocol::rebuild::refresh::Refresh;
+use publication_protocol::rebuild::replicate::readers::Configuration;
 use publication_protocol::rebuild::storage::Storage;
 use publication_protocol::rebuild::workload::{Scheduler, Traffic};
 use publication_protocol::record::VersionedRow;
@@ -93,6 +94,12 @@ impl Servers<'_> {
 
     fn rebuilder(&self) -> Rebuilder<'_> {
         Rebuilder { connection: &self.connection, user: self.user.as_ref(), memory_bytes: self.memory_bytes }
+    }
+
+    /// Y-21: the tables that some server has without replication.
+    pub(crate) async fn plain_tables(&self) -> Result<BTreeSet<TableName>, Finding> {
+        let rows = self.system.rows_of_all(sql::copies::plain_tables).await?;
+        Ok(rows.into_iter().map(|(database, table)| TableName { database, table }).collect())
     }
 
     fn sender(&self) -> Sender<'_> {
@@ -159,6 +166,23 @@ impl RebuildPort for Servers<'_> {
 
     async fn has_table_setting(&self, name: &str) -> bool {
         all_know(&self.connection, name).await
+    }
+
+    async fn configurations(&self) -> Result<BTreeMap<ServerUuid, Configuration>, Finding> {
+        let reads = self.connection.endpoints().iter().map(|endpoint| self.system.configuration(endpoint));
+        Ok(BTreeMap::from_iter(try_join_all(Vec::from_iter(reads)).await?))
+    }
+
+    async fn readers_of_all_replicas(
+        &self,
+        names: &Names,
+        since_ms: u64,
+    ) -> Result<BTreeSet<String>, Finding> {
+        let each = self
+            .system
+            .logged::<(String,)>(|| logged::readers_of_all_replicas(&names.target, since_ms))
+            .await?;
+        Ok(each.into_iter().flatten().flatten().map(|(user,)| user).collect())
     }
 
     async fn flush_logs(&self) -> Vec<(String, LocalOutcome)> {

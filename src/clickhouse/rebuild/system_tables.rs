@@ -1,5 +1,6 @@
 //! Reads system tables and query logs as the operator's user. A failure becomes a finding that names the server.
 
+use crate::clickhouse::sql::rebuild::copies::configuration;
 use crate::clickhouse::sql::rebuild::logged;
 use crate::clickhouse::sql::{self, Inner};
 use crate::clickhouse::stack::Stack;
@@ -8,6 +9,7 @@ use crate::clickhouse::transport::connection::Connection;
 use futures::future::try_join_all;
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::unread::read_failure;
+use publication_protocol::rebuild::replicate::readers::Configuration;
 use publication_protocol::types::finding::Finding;
 use publication_protocol::types::identity::ServerUuid;
 use serde::de::DeserializeOwned;
@@ -55,6 +57,21 @@ impl SystemTables {
     ) -> Result<Vec<T>, Finding> {
         let reads = self.connection.endpoints().iter().map(|endpoint| self.rows(endpoint, read()));
         Ok(try_join_all(Vec::from_iter(reads)).await?.into_iter().flat_map(|(_, rows)| rows).collect())
+    }
+
+    pub(super) async fn configuration(
+        &self,
+        endpoint: &Endpoint,
+    ) -> Result<(ServerUuid, Configuration), Finding> {
+        let mut stack = self.stack(endpoint, &configuration()).await?;
+        let unread = |failure| read_failure(endpoint.label(), failure);
+        let mut found = Configuration::default();
+        found.seats = stack.rows().map_err(unread)?;
+        found.macros.extend(stack.rows::<(String, String)>().map_err(unread)?);
+        found
+            .plain_window
+            .extend(stack.rows::<(String,)>().map_err(unread)?.into_iter().map(|(value,)| value));
+        Ok((stack.server, found))
     }
 
     /// None if the server has no query log.

@@ -46,6 +46,7 @@ fn succeeded(status: &TableRebuildStatus, view: &View) -> (Reason, String) {
             );
         }
         Some(record) if record.variant.runs_views() => "what the views give for every row of their sources",
+        _ if !status.copies.is_empty() => "the rows of all copies in its shard",
         _ => "every row of the old one",
     };
     let filter = if status.filtered { " that matches spec.where" } else { "" };

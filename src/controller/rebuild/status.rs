@@ -3,13 +3,14 @@
 use super::{progress, ready};
 use crate::api::{
     ConditionType, ErrorStatus, MESSAGE_BYTES_MAX, Outcome, REBUILD_CHANGE_BYTES_MAX, REBUILD_CHANGES_MAX,
-    REBUILD_WRITERS_MAX, RebuildComparison, RebuildPhase, TableRebuild, TableRebuildStatus,
+    REBUILD_COPIES_MAX, REBUILD_WRITERS_MAX, RebuildComparison, RebuildPhase, TableRebuild,
+    TableRebuildStatus,
 };
 use crate::clickhouse::rebuild::late_rows as late_rows_query;
 use crate::kubernetes::conditions::{Conditions, cut};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
-use publication_protocol::driver::rebuild::{Report, View};
+use publication_protocol::driver::rebuild::{Report, View, ignored_replicate};
 use publication_protocol::record::rebuild::{Ending, Stage};
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::types::code::ErrorCode;
@@ -64,7 +65,10 @@ pub(in crate::controller) fn project(
         conditions.iter_mut().for_each(|it| it.observed_generation = generation);
         return TableRebuildStatus { observed_generation: generation, conditions, ..old };
     }
-    let (record, why) = (view.record.as_ref(), finding(view, report));
+    let record = view.record.as_ref();
+    // Release 0.1.5 ends such a record as unchanged, and the CRD then refuses its status.
+    let has_ignored_the_spec = object.spec.replicate.is_some() && record.is_some_and(|it| !it.replicates);
+    let why = finding(view, report).or(has_ignored_the_spec.then(ignored_replicate));
     let has_ended =
         ending(view).is_some() || matches!(report, Report::Over | Report::Taken(_) | Report::Refused(_));
     let phase = match record.map(|record| record.stage) {
@@ -96,6 +100,10 @@ pub(in crate::controller) fn project(
         status.warnings =
             view.warnings.iter().take(WARNINGS_MAX).map(|warning| cut(warning, MESSAGE_BYTES_MAX)).collect();
     }
+    if !view.copies.is_empty() {
+        status.copies =
+            view.copies.iter().take(REBUILD_COPIES_MAX).map(|line| cut(line, MESSAGE_BYTES_MAX)).collect();
+    }
     if !view.changes.is_empty() {
         let (shown, more) = view.changes.split_at(view.changes.len().min(REBUILD_CHANGES_MAX - 1));
         status.changes = shown.iter().map(|line| cut(line, REBUILD_CHANGE_BYTES_MAX)).collect();
@@ -114,6 +122,7 @@ pub(in crate::controller) fn project(
         status.publication = record.has_begun().then(|| record.publication.clone());
         status.candidate = object.spec.candidate.is_none().then(|| record.names.candidate.clone());
         status.filtered = record.is_filtered;
+        status.replicated = record.replicates;
         status.rows_left_behind = record.rows_left_behind.and_then(number);
         status.paused_since =
             record.paused_ms.and_then(|ms| Timestamp::from_second(number(ms / 1_000)?).ok()).map(Time);

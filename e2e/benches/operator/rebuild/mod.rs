@@ -11,6 +11,7 @@ mod live;
 mod object;
 mod profile;
 pub mod rebalance;
+pub mod replicate;
 mod shape;
 pub mod small;
 mod source;

@@ -215,6 +215,7 @@ impl Stage {
             },
         });
         object["spec"].as_object_mut().unwrap().extend(more.as_object().cloned().unwrap_or_default());
+        object["spec"].as_object_mut().unwrap().retain(|_, value| !value.is_null());
         object
     }
 

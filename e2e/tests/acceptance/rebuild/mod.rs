@@ -17,6 +17,7 @@ mod model;
 mod neighbours;
 mod rebalance;
 mod refusals;
+mod replicate;
 mod scale;
 mod tiers;
 mod trial;
@@ -50,6 +51,7 @@ pub const AREA: &[&[Case]] = &[
     backfill::CASES,
     backfill::inputs::CASES,
     rebalance::CASES,
+    replicate::CASES,
     maintenance::CASES,
 ];
 

@@ -90,12 +90,15 @@ impl<'a> Trial<'a> {
         self.sql_on(0, statement).await
     }
 
-    /// Waits until each replica has fetched the parts of this table.
+    /// Waits until each replica has fetched the parts of this table, if that is replicated.
     pub async fn sync(&self, table: &str) -> Result<()> {
         if self.stage.env.cluster.members.len() == 1 {
             return Ok(());
         }
-        self.sql_everywhere(&format!("SYSTEM SYNC REPLICA {table} LIGHTWEIGHT")).await
+        match self.sql_everywhere(&format!("SYSTEM SYNC REPLICA {table} LIGHTWEIGHT")).await {
+            Err(Error::Sql { message, .. }) if message.contains("is not replicated") => Ok(()),
+            synced => synced,
+        }
     }
 
     /// The answer of each replica, once it has fetched the target's parts.

@@ -25,7 +25,11 @@ pub(super) fn of_query(query: &RunningQuery) -> Vec<TableName> {
     } else {
         let Some(rest) = after(&tokens, &["INSERT", "INTO"]) else { return Vec::new() };
         let rest = strip(rest, &["TABLE"]).unwrap_or(rest);
-        vec![if strip(rest, &["FUNCTION"]).is_some() { of_call(&lex(&query.function)) } else { table(rest) }]
+        vec![if strip(rest, &["FUNCTION"]).is_some() {
+            table_of_call(&lex(&query.function))
+        } else {
+            table(rest)
+        }]
     };
     found.into_iter().flatten().collect()
 }
@@ -54,13 +58,15 @@ pub(crate) fn altered(query: &RunningQuery) -> Option<TableName> {
 /// The table that a forwarder passes rows to. An empty database stands for any: it depends on the connection.
 pub(super) fn of_forwarder(forwarder: &Forwarder) -> Option<TableName> {
     let tokens = lex(&forwarder.clause);
-    let Some(view) = strip(&tokens, &["CREATE", "MATERIALIZED", "VIEW"]) else { return of_call(&tokens) };
+    let Some(view) = strip(&tokens, &["CREATE", "MATERIALIZED", "VIEW"]) else {
+        return table_of_call(&tokens);
+    };
     // The view's own database or name may be `to`.
     table(after(view.get(3..)?, &["TO"])?, &forwarder.name.database)
 }
 
 /// `Buffer(db, t, …)` and `Alias(db, t)`; `Distributed`, `remote` and `cluster` take one argument before those.
-fn of_call(tokens: &[Token]) -> Option<TableName> {
+pub(crate) fn table_of_call(tokens: &[Token]) -> Option<TableName> {
     let [called, Token::Symbol('('), rest @ ..] = tokens else { return None };
     let arguments = split_list(rest);
     // A named collection with overrides: `remote(collection, database = 'db', table = 't')`.

@@ -11,7 +11,7 @@ mod inlets;
 mod profile;
 mod writers;
 
-pub(crate) use destination::{after_destination, altered};
+pub(crate) use destination::{after_destination, altered, table_of_call};
 pub use facts::{ActivityAnswer, Forwarder, MemberActivity, QueuedInsert, RunningQuery};
 pub(crate) use feeders::feeders;
 pub(crate) use inlets::Inlets;

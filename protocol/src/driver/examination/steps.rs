@@ -29,7 +29,12 @@ use std::cmp::Reverse;
 pub(super) fn history(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
     let Examination { intent, terms, slot, .. } = *it;
     let generations = it.generations();
-    let restored = retention::restored(&intent.names, &terms.retention, &generations);
+    let restored = retention::restored(&intent.names, &terms.retention, &generations).and_then(|kept| {
+        let recorded = kept.zip(slot).map(|(kept, slot)| (kept, &slot.record.payload.inventory));
+        recorded
+            .map_or(Ok(()), |(kept, inventory)| retention::check_undivided(kept, inventory))
+            .map(|()| kept)
+    });
     let kept = restored.as_ref().ok().copied().flatten();
     if let Some(kept) = kept {
         found.names.candidate.clone_from(&kept.name);

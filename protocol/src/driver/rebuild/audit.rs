@@ -120,14 +120,15 @@ async fn sizes(
     tables: &[(&Server, &Table)],
 ) -> Option<Both<u64>> {
     let storage = run.port.storage(&swapped(&run.record.names, old_table)).await.ok()?;
-    let mut sizes = Both { old: 0, new: 0 };
+    let mut old = 0;
+    let mut candidates = BTreeMap::new();
     for group in &run.record.groups {
         let (server, _) = first_of(group, tables)?;
         let own = storage.get(&server.uuid)?;
-        sizes.old += own.target_bytes;
-        sizes.new += own.candidate_bytes();
+        old += own.target_bytes;
+        candidates.insert(&group.tables.new, own.candidate_bytes());
     }
-    Some(sizes)
+    Some(Both { old, new: candidates.values().sum() })
 }
 
 fn first_of<'a>(group: &Group, tables: &[(&'a Server, &'a Table)]) -> Option<(&'a Server, &'a Table)> {

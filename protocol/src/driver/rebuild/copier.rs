@@ -11,14 +11,16 @@ use crate::observation::inventory::Inventory;
 use crate::observation::parts::{Ends, Parts};
 use crate::observation::rebuild::{Both, Server, Table, TableSnapshot};
 use crate::rebuild::chunk::committed;
+use crate::rebuild::copies::Copies;
 use crate::rebuild::method::Method;
 use crate::rebuild::sources::{Source, design, prefix_of};
 use crate::rebuild::unit::Unit;
 use crate::record::rebuild::{Backfilling, Group, Rebuild, Route};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
-use crate::types::identity::Names;
+use crate::types::identity::{Names, ServerUuid};
 use crate::types::rule::Rule;
+use std::sync::LazyLock;
 
 /// The first replica of a group, as one snapshot shows it.
 #[derive(Debug)]
@@ -27,7 +29,11 @@ pub(super) struct Copier<'a> {
     pub(super) tables: Both<&'a Table>,
     /// The parts that it has to copy. In a backfill, most of them belong to the sources of the views.
     pub(super) source: Parts,
+    /// Y-21: of the groups that share a candidate, only the first owns it. For the others, [`Self::parts`] shows an empty one.
+    pub(super) owns_candidate: bool,
 }
+
+static NO_PARTS: LazyLock<Parts> = LazyLock::new(Parts::default);
 
 impl<'a> Copier<'a> {
     /// Gives one for each group of the record, in that order. It fails the rebuild if a table has been replaced or altered.
@@ -40,7 +46,7 @@ impl<'a> Copier<'a> {
                 || snapshot.was_recreated(&tables.new.name, &record.uuids.new)
         };
         if pairs.iter().any(is_new) || pairs.first().is_some_and(was_recreated) {
-            let what = "the target or the candidate was replaced, or a shard was added, during the rebuild";
+            let what = "the target or the candidate was replaced, or a shard or a plain copy was added, during the rebuild";
             return Err(changed(Rule::Y3, what));
         }
         if pairs.iter().any(|pair| pair.tables.map(Table::definition) != record.definitions) {
@@ -50,10 +56,11 @@ impl<'a> Copier<'a> {
         let first = |group: &Group| {
             let Pair { server, tables } = *pairs.iter().find(|pair| pair.group() == group.tables)?;
             let source = Source::parts(&Source::all(&record.variant, server, tables.old));
-            Some(Self { server, tables, source })
+            let owner = record.groups.iter().find(|it| it.tables.new == group.tables.new)?;
+            Some(Self { server, tables, source, owns_candidate: owner.tables == group.tables })
         };
         let all: Option<Vec<Self>> = record.groups.iter().map(first).collect();
-        all.ok_or_else(|| changed(Rule::Y3, "a shard was removed during the rebuild"))
+        all.ok_or_else(|| changed(Rule::Y3, "a shard or a plain copy was removed during the rebuild"))
     }
 
     pub(super) fn pair(&self) -> Pair<'a> {
@@ -62,7 +69,7 @@ impl<'a> Copier<'a> {
 
     /// The parts that are to be copied, and those of the candidate.
     pub(super) fn parts(&self) -> Both<&Parts> {
-        Both { old: &self.source, new: &self.tables.new.parts }
+        Both { old: &self.source, new: if self.owns_candidate { &self.tables.new.parts } else { &NO_PARTS } }
     }
 }
 
@@ -87,6 +94,19 @@ pub(super) fn changed(rule: Rule, what: &str) -> Stop {
 /// Reads which shard each server belongs to. The publication's admission judges `internal_replication`.
 pub(super) async fn members(port: &impl RebuildPort, names: &Names) -> Result<Inventory, Finding> {
     inventory(&names.cluster, true, &port.catalog().members(&admission_ask(names)).await)
+}
+
+/// Y-21: gives each server's shard, and the rows that the snapshot shows of its target.
+pub(super) async fn copies(
+    port: &impl RebuildPort,
+    names: &Names,
+    snapshot: &TableSnapshot,
+) -> Result<Copies, Finding> {
+    let rows_on = |uuid: &ServerUuid| {
+        let server = snapshot.servers.iter().find(|it| it.uuid == *uuid);
+        server.and_then(|it| it.table(&names.database, &names.target)).map_or(0, |it| it.parts.rows())
+    };
+    Ok(Copies::of(&members(port, names).await?, rows_on))
 }
 
 /// Gives each copier the lowest block that an insert has not committed yet, in each partition of its sources.

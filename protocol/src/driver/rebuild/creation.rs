@@ -1,5 +1,6 @@
 //! Y-16: creates the candidate of a rebuild whose spec names none, and drops it if the rebuild ends without a switch.
 
+use super::copier::copies;
 use super::failure::{done, refused, result_of};
 use super::pair::{Pair, table_on};
 use super::port::{NewTable, Question, RebuildPort, Statement};
@@ -8,6 +9,7 @@ use super::request::Request;
 use super::run::Run;
 use super::settings::LATE_MS;
 use super::stop::{Step, Stop, waits};
+use crate::driver::intent::invariant;
 use crate::observation::rebuild::{Server, SnapshotRequest, Table, TableSnapshot};
 use crate::rebuild::method::Method;
 use crate::rebuild::redesign::difference::{difference, own_elements};
@@ -15,6 +17,7 @@ use crate::rebuild::redesign::limits::{
     OWN_CANDIDATE, check_keys, check_origin, check_settings, new_functions,
 };
 use crate::rebuild::redesign::{Redesign, Refusal, invalid, shape_of};
+use crate::rebuild::replicate::definition::{check_copies, replicate};
 use crate::record::rebuild::{Creation, Rebuild, Variant};
 use crate::sql::engine::Engine;
 use crate::sql::parse::TableName;
@@ -38,8 +41,11 @@ pub(super) async fn prepare(
     redesign: &Redesign,
 ) -> Result<Creation, Finding> {
     let snapshot = definitions(port, &request.names).await?;
+    if request.replicates {
+        check_replicable(port, &request.names, &snapshot).await?;
+    }
     let targets = targets(&request.names, &snapshot)?;
-    let &(server, target) = targets.first().ok_or_else(crate::driver::intent::invariant)?;
+    let &(server, target) = targets.first().ok_or_else(invariant)?;
     let reader = Reader { port, method: &Method::default(), server };
     let wrong = |why: String| invalid(&redesign.fields(Into::into), &why);
 
@@ -80,6 +86,11 @@ pub(super) async fn prepare(
             new.add_setting(setting, "1");
         }
     }
+    if request.replicates {
+        let configuration = port.configurations().await?.remove(&server.uuid).ok_or_else(invariant)?;
+        new.is_replicated = old.is_replicated;
+        replicate(&mut new, &configuration.plain_window);
+    }
     let hex = FenceToken::draw(&port.random()).to_string();
     Ok(Creation {
         uuid: [&hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..]].join("-"),
@@ -87,6 +98,21 @@ pub(super) async fn prepare(
         is_replicated: new.is_replicated,
         target_designs: targets.iter().map(|(_, it)| it.design()).collect(),
     })
+}
+
+/// Y-21: fails unless every server has the same plain table, or each shard has it replicated already.
+async fn check_replicable(
+    port: &impl RebuildPort,
+    names: &Names,
+    snapshot: &TableSnapshot,
+) -> Result<(), Finding> {
+    let target = SnapshotRequest::of(names).target;
+    let tables = snapshot.among(std::slice::from_ref(&target));
+    // `check_request` says which table to name instead of a view or a Distributed table.
+    if tables.iter().any(|(_, it)| it.name_instead(&names.cluster).is_some()) {
+        return Ok(());
+    }
+    check_copies(&target, snapshot, &copies(port, names, snapshot).await?)
 }
 
 /// Says where the server has found the mistake, or else how to find out.
@@ -206,6 +232,13 @@ fn not_created(port: &impl RebuildPort, request: &Request, server: &Server, erro
         (ErrorCode::AccessDenied, _) => Stop::Wait(why.remedied(
             "The rebuildUser may not create tables. The platform team allows that with the statements that `grants --rebuild-creates` prints. Or create the candidate with your own ClickHouse login.",
         )),
+        (ErrorCode::CapabilityMissing, _) if request.replicates => {
+            let message = format!(
+                "replicate: {} refuses the replicated table with {error}; each server needs the macro shard, and a value of the macro replica that no other of its shard has",
+                server.label
+            );
+            Stop::Fail(Rule::Y21.blocks(ErrorCode::CandidateInvalid, message))
+        }
         (ErrorCode::CapabilityMissing, Some(redesign)) => {
             let why = format!("{} refuses the table with {error}; {}", server.label, hint(port, redesign, ""));
             Stop::Fail(invalid(&redesign.fields(Into::into), &why))

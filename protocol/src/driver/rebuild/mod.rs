@@ -2,7 +2,7 @@
 //!
 //! The controller calls [`pass`] again and again. A pass reads the rebuild's record from Keeper, does what is due, and says when to
 //! call it next. It may be dropped at any point, because the record has all that another process needs to go on. Comments cite the
-//! rules Y-1 to Y-20 of `docs/protocol.md`.
+//! rules Y-1 to Y-21 of `docs/protocol.md`.
 //!
 //! # The way of a rebuild
 //!
@@ -31,10 +31,12 @@
 //!   EXCHANGE, which is the *switch*. Its *fate* says how far that has come.
 //! - The *target* is the live table, and the *candidate* takes its place. `Both` holds something of each, as `old` and `new`.
 //! - The *variant* says where rows come from and go. A *backfill* computes them anew with the target's materialized views, apart from
-//!   the *kept* partitions, which it copies. A *rebalance* sends them to other shards.
+//!   the *kept* partitions, which it copies. A *rebalance* sends them to other shards. A *union* gives a replicated candidate the rows
+//!   of every replica's plain *copy* of the target.
 //! - A *source* is a table that the copy reads: the target, and in a backfill the table behind each view.
 //! - A *group* is the replicas that share their rows, usually a shard. Its first replica, the *copier*, copies for all of them.
-//!   Groups are *linked* if one can get the rows of another, as in a rebalance.
+//!   Groups are *linked* if one can get the rows of another, as in a rebalance. In a union each copy is a group, and the first of a shard
+//!   *owns* the candidate: only that group follows, deletes and compares the candidate's rows.
 //! - A *snapshot* is what every server shows of the tables and their parts at about one moment.
 //! - A *survey* reads the definitions, the disks and the writers. It gives the *method*: how columns are mapped, and which scans run.
 //! - A *block* is the number that ClickHouse gives each insert into a partition. A part has a range of them.
@@ -101,7 +103,9 @@ pub use view::View;
 
 use crate::rebuild::filter;
 use crate::record::rebuild::{Ending, Rebuild, Stage};
+use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
+use crate::types::rule::Rule;
 use copy::CopyState;
 use journal::Journal;
 use lift::Lifting;
@@ -158,6 +162,12 @@ pub async fn pass(port: &impl RebuildPort, request: &Request, memory: &mut Memor
     }
 }
 
+/// Y-21: the error of a rebuild whose record and spec disagree in `replicate`.
+pub fn ignored_replicate() -> Finding {
+    let message = "replicate: an operator or a CRD that does not know this field has ignored it; create the TableRebuild again";
+    Rule::Y21.blocks(ErrorCode::SpecInvalid, message)
+}
+
 async fn with_record<P: RebuildPort>(port: &P, request: &Request, memory: &mut Memory) -> Step<Report> {
     let journal = Journal::open(port, request).await?;
     let (record, is_new) = match journal.stored()? {
@@ -207,6 +217,7 @@ async fn with_record<P: RebuildPort>(port: &P, request: &Request, memory: &mut M
             _ if run.record.is_filtered != request.filter.is_some() => Err(Stop::Fail(filter::invalid(
                 "an operator or a CRD that does not know this field has ignored it; the target is as it was, so start again",
             ))),
+            _ if run.record.replicates != request.replicates => Err(Stop::Fail(ignored_replicate())),
             Some(creation) => start::with_own_candidate(&mut run, &creation, &mut steps.surveyor).await,
             None => steps.advance(&mut run).await,
         };

@@ -43,6 +43,14 @@ impl<'a> Pair<'a> {
         all.iter().enumerate().filter(is_first).map(|(_, pair)| *pair).collect()
     }
 
+    /// The first server of each set that shares a candidate. Only in a union are those fewer than the groups.
+    pub(super) fn first_of_candidates(all: &[Self]) -> Vec<Self> {
+        let is_first = |(at, pair): &(usize, &Self)| {
+            all[..*at].iter().all(|other| other.group().new != pair.group().new)
+        };
+        all.iter().enumerate().filter(is_first).map(|(_, pair)| *pair).collect()
+    }
+
     pub(super) fn group(&self) -> Both<String> {
         self.tables.map(|table| self.server.group_of(table))
     }

@@ -14,7 +14,7 @@ use super::stop::{POLL_MS, Step, waits, within};
 use super::survey::Survey;
 use crate::admission::rebuild::unchanged;
 use crate::observation::parts::Parts;
-use crate::observation::rebuild::SnapshotRequest;
+use crate::observation::rebuild::{Both, SnapshotRequest};
 use crate::rebuild::chunk::uncopied;
 use crate::rebuild::expiry::expiring_parts;
 use crate::record::Owner;
@@ -193,7 +193,9 @@ impl<P: RebuildPort> Switch<'_, '_, P> {
         };
         copy.history.compare(run, &survey.method, &copiers, &mut copy.pace).await?;
         for ((group, copier), contents) in run.record.groups.iter_mut().zip(&copiers).zip(contents) {
-            let parts = copier.tables.map(|table| &table.parts);
+            // Every replica must show the candidate that its owner has compared.
+            let owner = copiers.iter().find(|it| it.pair().group().new == group.tables.new).unwrap_or(copier);
+            let parts = Both { old: &copier.tables.old.parts, new: &owner.tables.new.parts };
             group.sealed = Some(Seal {
                 versions: parts.map(|it| it.version(run.record.counted)),
                 rows: parts.map(Parts::rows),

@@ -17,6 +17,8 @@ use crate::rebuild::method::Method;
 use crate::rebuild::query_log::{Seen, Writer};
 use crate::rebuild::redesign::clue::Clue;
 use crate::rebuild::refresh::Refresh;
+use crate::rebuild::replicate::readers::Configuration;
+use crate::rebuild::replicate::shared::Probe;
 use crate::rebuild::side::Structure;
 use crate::rebuild::storage::Storage;
 use crate::rebuild::threads::Allowance;
@@ -59,6 +61,10 @@ pub trait RebuildPort: Environment + Sync {
     fn output(&self, server: &ServerUuid, query: &str) -> impl Reply<Vec<Column>, QueryError>;
     /// Whether every server knows this setting of MergeTree tables.
     fn has_table_setting(&self, name: &str) -> impl Future<Output = bool> + Send;
+    /// Y-21: each server's place in its clusters, its macros, and its deduplication of plain tables.
+    fn configurations(&self) -> impl Reply<BTreeMap<ServerUuid, Configuration>>;
+    /// Y-21: the users whose logged queries since this time have `clusterAllReplicas` and the target's name.
+    fn readers_of_all_replicas(&self, names: &Names, since_ms: u64) -> impl Reply<BTreeSet<String>>;
     /// Flushes the query log on every server, with the name of each.
     fn flush_logs(&self) -> impl Future<Output = Vec<(String, LocalOutcome)>> + Send;
     /// Whether every server has a query log that is not filtered, and has a row from this time on.
@@ -270,6 +276,9 @@ pub enum Question {
     Rewritten(Deletion),
     /// Y-14: fails unless every shard answers.
     Shards,
+    /// Y-21: the sampled rows of each copy, with its `_shard_num` in place of a hash. In place of a partition stands `mirrored` if
+    /// another copy of the shard has them equally often, `shared` if it has them at all, and otherwise `own`.
+    Shared(Probe),
 }
 
 /// Y-18: what a rebuild does with a row of the target.
@@ -303,6 +312,8 @@ pub struct Merging {
     pub partitions: Option<BTreeSet<String>>,
     /// The watermarks of each shard that the query reads. The keys of later rows are left out.
     pub copied: ByShard,
+    /// In a union, the query reads the candidate only on the servers with these values of `_shard_num`.
+    pub owners: Vec<u64>,
     /// The query groups the rows of these keys. Without them it reads all rows with FINAL.
     pub keys: Option<Keys>,
     /// The rows that have expired by this time are left out.

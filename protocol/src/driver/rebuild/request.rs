@@ -45,6 +45,8 @@ pub struct Request {
     pub max_threads: Option<u64>,
     /// The condition in `spec.where`.
     pub filter: Option<String>,
+    /// The spec has `replicate`. The variant is then `Plain`, because only the survey finds out whether there are copies to unite.
+    pub replicates: bool,
     /// The spec has `cutover: Manual`, so no pause begins.
     pub manual: bool,
     /// Only tests set this. Nothing but the comparison then notices that copied rows have changed.

@@ -4,7 +4,7 @@ use super::fate::Fate;
 use super::settings::Change;
 use crate::observation::rebuild::{Server, Table, TableSnapshot};
 use crate::rebuild::block_numbers;
-use crate::record::rebuild::{Ending, Rebuild, Stage};
+use crate::record::rebuild::{Ending, Rebuild, Stage, Variant};
 use crate::sql::marks::Mark;
 
 pub(super) struct Restoring<'r, 'l> {
@@ -38,8 +38,11 @@ impl<'l> Restoring<'_, 'l> {
         steps[0].extend(self.changes(Mark::Hold, |table| self.is_new_target(table)));
         // Y-12: a view could otherwise store an insert on its own shard, and be refused by another.
         let sends_results = record.variant.runs_views() && record.variant.links_groups();
+        // Y-21: a Replicated database takes one server's RESET to another, whose target may still refuse what the feeder has stored.
+        let shares_resets = record.variant == Variant::Union
+            && self.snapshot.among(&levels.concat()).iter().any(|(_, it)| it.in_replicated_database);
         let is_switching = fate == Fate::Dispatched && !self.have_all_switched();
-        let feeders_wait = sends_results && (is_switching || !steps[0].is_empty());
+        let feeders_wait = (sends_results || shares_resets) && (is_switching || !steps[0].is_empty());
         for level in levels.iter().rev().filter(|_| !feeders_wait) {
             steps.push(self.changes(Mark::Pause, |table| level.contains(&table.name)));
         }

@@ -67,7 +67,7 @@ pub(super) async fn with_own_candidate(
     let survey = first_survey(run.port, run.request, surveyor, run.view).await.map_err(|why| {
         // Only another definition can help, and its object could not start while this one has the record.
         let is_final = matches!(why.code, ErrorCode::CandidateInvalid | ErrorCode::SpecInvalid)
-            && [Rule::Y1, Rule::Y5, Rule::Y18].into_iter().any(|rule| why.is_about(rule));
+            && [Rule::Y1, Rule::Y5, Rule::Y18, Rule::Y21].into_iter().any(|rule| why.is_about(rule));
         if is_final { Stop::Fail(why) } else { Stop::Wait(why) }
     })?;
     creation::check_unaltered(creation, &Pair::all(&run.request.names, &survey.snapshot)?)?;
@@ -137,6 +137,7 @@ fn without_tables(request: &Request) -> Rebuild {
         unscanned: Unscanned::default(),
         is_filtered: request.filter.is_some(),
         rows_left_behind: None,
+        replicates: request.replicates,
         dictionaries: None,
         started_seconds: 0,
         hidden_changes: 0,

@@ -189,7 +189,12 @@ impl Steps {
         run.record.begin_copy();
         run.view.is_proving = self.comparer.is_running;
         let begun = run.port.now();
-        if run.port.is_interrupted() || self.copy.round(run, method).await? == RoundEnd::Behind {
+        let end =
+            if run.port.is_interrupted() { Ok(RoundEnd::Behind) } else { self.copy.round(run, method).await };
+        if matches!(&end, Err(Stop::Wait(why)) if why.is_about(Rule::Y21)) {
+            self.surveyor.outdate();
+        }
+        if end? == RoundEnd::Behind {
             self.comparer.is_running = false;
             run.view.progress.is_comparing = false;
             return Err(Stop::Later(0, None));

@@ -39,7 +39,11 @@ impl Successors {
 
 /// The sizes of both tables on one replica of each group.
 pub(super) fn disk_bytes(servers: &BTreeMap<ServerUuid, Storage>, pairs: &[Pair<'_>]) -> Both<u64> {
-    let copiers = Pair::first_of_groups(pairs);
-    let each = copiers.iter().filter_map(|it| servers.get(&it.server.uuid));
-    Both { old: each.clone().map(|it| it.target_bytes).sum(), new: each.map(Storage::candidate_bytes).sum() }
+    let of = |pairs: Vec<Pair<'_>>, bytes: fn(&Storage) -> u64| {
+        pairs.iter().filter_map(|it| servers.get(&it.server.uuid)).map(bytes).sum()
+    };
+    Both {
+        old: of(Pair::first_of_groups(pairs), |it| it.target_bytes),
+        new: of(Pair::first_of_candidates(pairs), Storage::candidate_bytes),
+    }
 }

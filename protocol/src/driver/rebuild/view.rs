@@ -43,6 +43,8 @@ pub struct View {
     /// The writers, each with what it will notice.
     pub writers: Vec<String>,
     pub warnings: Vec<String>,
+    /// In a union, each copy has a line with its rows.
+    pub copies: Vec<String>,
     /// How a candidate that the rebuild has created differs from the target.
     pub changes: Vec<String>,
     pub has_dropped_candidate: bool,

@@ -75,6 +75,9 @@ pub struct Rebuild {
     /// The rows of the old table that do not match it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rows_left_behind: Option<u64>,
+    /// Y-21: the spec has `replicate`. The variant is a union only if a shard has several copies.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub replicates: bool,
     /// Y-1: a hash of the dictionaries with which all rows were copied.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) dictionaries: Option<u64>,
@@ -272,6 +275,7 @@ pub(crate) struct Rebuilt {
     pub(crate) uid: String,
     /// Of the definitions, the copied ranges and both tables' versions.
     pub(crate) proof: Digest,
+    /// A rebalance or a union has moved rows between servers, so the servers cannot go back one by one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) rebalanced: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -401,7 +405,7 @@ impl Rebuild {
         Rebuilt {
             uid: self.owner.uid.clone(),
             proof,
-            rebalanced: self.variant.crosses_shards(),
+            rebalanced: self.variant.pools_rows(),
             comparison: self.comparison.clone(),
         }
     }

@@ -1,4 +1,4 @@
-//! Y-12, Y-14: the three variants of a rebuild, and what the record of a backfill or of a rebalance has besides.
+//! Y-12, Y-14, Y-21: the variants of a rebuild, and what the record of a backfill or of a rebalance has besides.
 
 use crate::sql::parse::TableName;
 use crate::types::canonical::Digest;
@@ -20,6 +20,8 @@ pub enum Variant<B, R> {
     Backfill(B),
     /// Each row goes to the shard that a Distributed table selects.
     Rebalance(R),
+    /// Each replica has its own plain copy of the target, and inserts those rows into the replicated candidate of its shard.
+    Union,
 }
 
 impl<B, R> Variant<B, R> {
@@ -31,6 +33,11 @@ impl<B, R> Variant<B, R> {
     /// Whether each row goes to the shard that a sharding key selects.
     pub fn crosses_shards(&self) -> bool {
         matches!(self, Self::Rebalance(_))
+    }
+
+    /// Whether a candidate gets the rows of several groups' targets, so that one query must read them all to scan or compare them.
+    pub fn pools_rows(&self) -> bool {
+        matches!(self, Self::Rebalance(_) | Self::Union)
     }
 
     /// Whether each shard's candidate has the rows of its target, so that a DELETE means the same for both.
@@ -52,36 +59,43 @@ impl<R> Variant<Backfilling, R> {
         self.backfill().map_or(&[], |it| &it.routes)
     }
 
-    /// Whether a shard's candidate can get the rows of another shard, in a rebalance or through a view.
+    /// Whether a group's candidate can get the rows of another group, in a rebalance, in a union or through a view.
     pub(crate) fn links_groups(&self) -> bool {
-        self.crosses_shards() || self.backfill().is_some_and(|it| !it.shardings.is_empty())
+        self.pools_rows() || self.backfill().is_some_and(|it| !it.shardings.is_empty())
     }
 }
 
-/// A record has one of these two fields, or none.
+/// A record has one of these fields, or none.
 #[derive(Serialize, Deserialize)]
 struct Stored<B, R> {
     #[serde(skip_serializing_if = "Option::is_none")]
     backfill: Option<B>,
     #[serde(skip_serializing_if = "Option::is_none")]
     rebalance: Option<R>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    union: bool,
 }
 
 impl<B: Clone, R: Clone> From<Variant<B, R>> for Stored<B, R> {
     fn from(variant: Variant<B, R>) -> Self {
-        Self { backfill: variant.backfill().cloned(), rebalance: variant.rebalance().cloned() }
+        Self {
+            backfill: variant.backfill().cloned(),
+            rebalance: variant.rebalance().cloned(),
+            union: matches!(variant, Variant::Union),
+        }
     }
 }
 
 impl<B, R> TryFrom<Stored<B, R>> for Variant<B, R> {
     type Error = &'static str;
 
-    fn try_from(Stored { backfill, rebalance }: Stored<B, R>) -> Result<Self, Self::Error> {
-        match (backfill, rebalance) {
-            (Some(_), Some(_)) => Err("a backfill cannot be a rebalance too"),
-            (backfill, rebalance) => {
-                Ok(backfill.map(Self::Backfill).or(rebalance.map(Self::Rebalance)).unwrap_or_default())
-            }
+    fn try_from(Stored { backfill, rebalance, union }: Stored<B, R>) -> Result<Self, Self::Error> {
+        match (backfill, rebalance, union) {
+            (None, None, false) => Ok(Self::Plain),
+            (Some(backfill), None, false) => Ok(Self::Backfill(backfill)),
+            (None, Some(rebalance), false) => Ok(Self::Rebalance(rebalance)),
+            (None, None, true) => Ok(Self::Union),
+            _ => Err("a rebuild has only one variant"),
         }
     }
 }

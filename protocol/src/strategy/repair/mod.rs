@@ -57,7 +57,7 @@ pub(crate) fn order(
     if direction == Direction::Revert && record.extension.rebuild.as_ref().is_some_and(|it| it.rebalanced) {
         return Err(refuse(
             Rule::Y14,
-            "a rebalance is only repaired forwards, because switched shards take inserts; use Finish",
+            "rebalance and replicate are only repaired forwards, because switched servers take inserts; use Finish",
         ));
     }
     let steps = earlier.map(|repair| repair.steps.clone()).unwrap_or_default();

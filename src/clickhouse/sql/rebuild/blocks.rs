@@ -69,9 +69,9 @@ pub(super) fn rows_of(method: &Method, chunk: &Chunk) -> String {
     method.feed.as_ref().map(|feed| through(feed, &rows)).unwrap_or(rows)
 }
 
-/// Y-11: the same for the new rows of a scan. Those of a rebalance may begin within a part, so it takes the keys of that whole part.
+/// Y-11: the same for the new rows of a scan. Those of a rebalance or a union may begin within a part, so it takes the keys of that whole part.
 pub(super) fn unscanned_rows(method: &Method, ranges: &Ranges) -> String {
-    if method.variant.crosses_shards() && method.unit == Unit::Part {
+    if method.variant.pools_rows() && method.unit == Unit::Part {
         return format!(
             "{} WHERE {}",
             table(&method.mapping.old.name),

@@ -1,6 +1,7 @@
 //! Y-11: the SQL of the scans. Each groups rows by a key, and within that into *variants*, and looks for one group with a fault.
 
 use super::blocks::{FIRST_BLOCK, WITH_DELETED_ROWS, partitions, place, rows_of, unscanned_rows, within};
+use super::copies::and_real_shard;
 use super::hashes::{new_hash, of_columns, old_hash};
 use super::ranges::in_range;
 use super::rows::FOUND;
@@ -21,7 +22,7 @@ pub(super) fn scan(method: &Method, scan: &Scan, ranges: &Ranges, ends: &ByShard
 
 /// Y-14: the same scan over all rows. It gives each key with the shards, or the values, that disagree.
 pub(in crate::clickhouse) fn listing(method: &Method, scan: &Scan) -> Option<String> {
-    method.variant.crosses_shards().then(|| {
+    method.variant.pools_rows().then(|| {
         let (faults, settings) = faults(method, scan, &Ranges::new(), &ByShard::new(), &Keys::all(), "1");
         format!("SELECT __key AS split_key, groupArray(__by) AS split_between FROM {faults}{settings}")
     })
@@ -62,7 +63,7 @@ pub(super) fn faults(
     } else {
         ("", "")
     };
-    let crosses_shards = method.variant.crosses_shards();
+    let crosses_shards = method.variant.pools_rows();
     let rows = Rows {
         method,
         keys,
@@ -203,7 +204,7 @@ impl Rows<'_> {
         };
         let identity = identity.clone().map(|key| list(key.iter()));
         select(
-            &identity.new,
+            &(identity.new.clone() + &and_real_shard(self.method)),
             &identity.old,
             value,
             &format!("{all}{} AND {}", self.undeleted, self.has_key(&identity.new, &identity.new)),

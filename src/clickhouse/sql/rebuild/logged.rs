@@ -81,6 +81,16 @@ pub(in crate::clickhouse) fn hidden_changes(target: &str, since_ms: u64) -> Inne
     ))
 }
 
+/// Y-21: the users of the logged reads that name this table and `clusterAllReplicas`, apart from the operator's and those of system tables.
+pub(in crate::clickhouse) fn readers_of_all_replicas(target: &str, since_ms: u64) -> Inner {
+    Inner(format!(
+        "SELECT who FROM (SELECT DISTINCT toValidUTF8(user) AS who FROM system.query_log WHERE {} AND is_initial_query AND query_kind = 'Select' \
+         AND has(used_table_functions, 'clusterAllReplicas') AND NOT startsWith(query_id, 'chpub1-') AND NOT has(databases, 'system') AND {} LIMIT 8)",
+        since(since_ms),
+        mentions(target),
+    ))
+}
+
 /// Y-9: the inserts of this time whose text has one of these names, without their values. The flush of an asynchronous insert
 /// has no user, although newer servers log one.
 pub(in crate::clickhouse) fn writers(

@@ -4,6 +4,7 @@
 //! candidate subtracted.
 
 use super::blocks::{FIRST_BLOCK, LAST_BLOCK, WITH_DELETED_ROWS, is_visible_with_final, place};
+use super::copies::and_real_shard;
 use super::expiry::has_expired;
 use super::filter::{is_compared, prewhere};
 use super::hashes::{bits, key_values, new_hash, old_hash};
@@ -18,6 +19,7 @@ use publication_protocol::rebuild::division::{KeyRange, Keys};
 use publication_protocol::rebuild::method::Method;
 use publication_protocol::rebuild::side::{Family, Side};
 use publication_protocol::rebuild::unit::Unit;
+use publication_protocol::record::rebuild::Variant;
 use publication_protocol::sql::values::canonical;
 
 /// These stand in place of a hash. A merge may remove the first kind of row at any time, and a TTL the second.
@@ -103,18 +105,27 @@ impl Rows<'_> {
     }
 
     fn in_the_scope(&self) -> String {
-        format!("{} AND {}", in_partitions(self.query.partitions.as_ref()), in_range(self.range()))
+        format!("{} AND {}", self.in_the_partitions(), in_range(self.range()))
+    }
+
+    /// A union reads the candidate on one replica of each shard.
+    fn in_the_partitions(&self) -> String {
+        let partitions = in_partitions(self.query.partitions.as_ref());
+        if self.of_candidate && self.method.variant == Variant::Union {
+            format!("{partitions} AND has({:?}, _shard_num)", self.query.owners)
+        } else {
+            partitions
+        }
     }
 
     fn shard(&self) -> &str {
-        if self.method.variant.crosses_shards() { "_shard_num" } else { "0" }
+        if self.method.variant.pools_rows() { "_shard_num" } else { "0" }
     }
 
     fn stored(&self) -> String {
         let counted =
             if self.range().is_some() || self.method.filter.is_some() { " AND _part_offset = 0" } else { "" };
-        let rows =
-            format!("{} WHERE {}{counted}", self.table(), in_partitions(self.query.partitions.as_ref()));
+        let rows = format!("{} WHERE {}{counted}", self.table(), self.in_the_partitions());
         stored_rows(&literal(&self.side().name.table), self.shard(), &rows)
     }
 
@@ -159,7 +170,8 @@ impl Rows<'_> {
         } else {
             ("cityHash64", "UInt64")
         };
-        format!("CAST({function}({values}{}), '{data_type}')", is_misplaced.unwrap_or_default())
+        let shard = is_misplaced.unwrap_or_else(|| and_real_shard(self.method));
+        format!("CAST({function}({values}{shard}), '{data_type}')")
     }
 
     /// The copy has read the target with FINAL.

@@ -4,6 +4,7 @@
 //! A row or a tuple that is read into a struct of the protocol has the fields of that struct, in their order.
 
 mod blocks;
+pub(in crate::clickhouse) mod copies;
 mod expiry;
 mod filter;
 mod hashes;

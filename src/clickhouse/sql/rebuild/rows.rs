@@ -270,6 +270,7 @@ pub(in crate::clickhouse) fn ask(method: &Method, server: &ServerUuid, question:
             "(SELECT sum(__all - __gone) FROM (SELECT count() AS __all, countIf({}) AS __gone FROM {candidate} GROUP BY _part HAVING __gone > 0))",
             deleted(method, deletion)
         )),
+        Question::Shared(probe) => super::copies::shared(method, probe),
         Question::Shards => checksum("toUInt64(0)", &everywhere(method, &method.mapping.new.name)),
         // WHERE takes no aggregate or window function.
         Question::Trial(expression) => {

@@ -1,6 +1,7 @@
 //! Y-13, Y-14: the SQL with which one query reads the rows of all shards.
 
 use super::blocks::{FIRST_BLOCK, LAST_BLOCK, bounds, partitions, rows_of};
+use super::copies::on_every_replica;
 use super::hashes::{key_values, sharding_key};
 use super::keys::{Rows, list};
 use crate::clickhouse::sql::distribution::remainder;
@@ -9,6 +10,7 @@ use publication_protocol::rebuild::chunk::{ByShard, Chunk};
 use publication_protocol::rebuild::division::Keys;
 use publication_protocol::rebuild::method::{Method, Pass};
 use publication_protocol::rebuild::sources::MOVING;
+use publication_protocol::record::rebuild::Variant;
 use publication_protocol::sql::parse::TableName;
 use std::fmt::Display;
 
@@ -17,9 +19,13 @@ pub(super) fn on_all(cluster: &str, name: &TableName) -> String {
     format!("cluster({})", literals([cluster, &name.database, &name.table]))
 }
 
-/// This table on all shards if the method crosses them, and otherwise on the server that runs the query.
+/// This table on all shards in a rebalance, on all replicas in a union, and otherwise on the server that runs the query.
 pub(super) fn everywhere(method: &Method, name: &TableName) -> String {
-    method.variant.rebalance().map_or_else(|| table(name), |it| on_all(&it.cluster, name))
+    match &method.variant {
+        Variant::Rebalance(sharding) => on_all(&sharding.cluster, name),
+        Variant::Union => on_every_replica(method, name),
+        _ => table(name),
+    }
 }
 
 /// The block at which a row's partition ends, or 0 for one that is not listed with this prefix.

@@ -16,7 +16,7 @@ use publication_e2e::proxy::{Fault, Rule, StatementKind};
 use serde_json::{Value, json};
 
 pub const CASES: &[Case] = &[
-    case("rebuild_defined_in_a_manifest", 2, |s| Box::pin(under_writers(s))).by_default(),
+    case("rebuild_defined_in_a_manifest", 2, |s| Box::pin(under_writers(s))),
     case("rebuild_defined_in_a_replicated_database", TWO_BY_ONE, |s| {
         Box::pin(async {
             s.replicated_database().await?;

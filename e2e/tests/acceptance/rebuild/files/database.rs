@@ -53,6 +53,7 @@ impl<'a> Database<'a> {
         member.sql(&format!("CREATE DATABASE {name}")).await?;
         member.sql(&format!("CREATE USER {operator}, {rebuilder} IDENTIFIED BY '{PASSWORD}'")).await?;
         let extras = Extras {
+            replicate: false,
             backfill: options.contains(&GrantsOption::Backfill),
             rebalance: false,
             creates: options.contains(&GrantsOption::RebuildCreates),

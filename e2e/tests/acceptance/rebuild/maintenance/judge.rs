@@ -55,6 +55,16 @@ pub async fn wanted_rows(trial: &Trial<'_>, tables: &Tables, filter: Option<&str
                 merged: format!("({} AND sign = 1 ORDER BY revision DESC LIMIT 1 BY id)", own("{table}_all")),
             },
             Variant::Rebalance => Rows::of("{table}_all").through(own),
+            Variant::Replicate => {
+                let of_members = members.iter().map(|member| {
+                    let server = &trial.stage.env.cluster.members[*member];
+                    let (port, (user, password)) = (server.spec.tcp_port, server.login());
+                    format!("SELECT * FROM remote('127.0.0.1:{port}', {{table}}, '{user}', '{password}')")
+                });
+                let all = Vec::from_iter(of_members).join(" UNION ALL ");
+                let newest = if old.replaces() { " ORDER BY revision DESC LIMIT 1 BY id" } else { "" };
+                Rows { stored: format!("({all})"), merged: format!("(SELECT * FROM ({all}){newest})") }
+            }
         };
         let first_member = wanted.len();
         wanted

@@ -1,4 +1,4 @@
-//! Generated rebuilds, backfills and rebalances, while a client writes and an administrator maintains the tables.
+//! Generated rebuilds, backfills, rebalances and unions of plain copies, while a client writes and an administrator maintains the tables.
 //! The right result is what plain SQL makes of the old rows at the switch. `REBUILD_SEEDS=0..60` plays more seeds.
 
 mod chore;
@@ -18,7 +18,7 @@ use publication_e2e::proxy::FaultProxy;
 use publication_e2e::{Error, Result};
 use scenario::Build::{self, Shipped, Test};
 use scenario::Scenario;
-use tables::Variant::{self, Backfill, Rebalance, Rebuild};
+use tables::Variant::{self, Backfill, Rebalance, Rebuild, Replicate};
 
 pub const CASES: &[Case] = &[
     // Seeds 6, 9 and 15 have a sabotage that ends, and seed 11 one that does not. Seed 8 has no query log.
@@ -28,6 +28,7 @@ pub const CASES: &[Case] = &[
     case("maintenance_during_a_sabotaged_backfill", TWO_BY_ONE, |s| Box::pin(seeds(s, Backfill, Test, "15"))),
     case("maintenance_during_rebalances", TWO_BY_ONE, |s| Box::pin(seeds(s, Rebalance, Shipped, "9,12"))),
     case("maintenance_during_a_sabotaged_rebalance", UNEVEN, |s| Box::pin(seeds(s, Rebalance, Test, "6"))),
+    case("maintenance_during_replicates", 2, |s| Box::pin(seeds(s, Replicate, Shipped, "0..4"))),
     // Seeds 1 and 2 above have a filter. These have one for the other four engines.
     case("maintenance_during_filtered_rebuilds", ONE_SERVER, |s| {
         Box::pin(seeds(s, Rebuild, Shipped, "6,7,16,41"))
@@ -74,12 +75,18 @@ pub const CASES: &[Case] = &[
         Box::pin(seeds(s, Rebalance, Shipped, "8..14"))
     })
     .long(),
+    case("maintained_replicates_on_three_replicas", 3, |s| Box::pin(seeds(s, Replicate, Shipped, "4..10")))
+        .long(),
+    case("maintained_replicates_on_shards_in_the_test_build", UNEVEN, |s| {
+        Box::pin(seeds(s, Replicate, Test, "10..16"))
+    })
+    .long(),
 ];
 
 /// The proxies' logs are emptied after so many seeds, because they would fill the memory.
 const BATCH: usize = 20;
 
-// proves: Y-3, Y-12, Y-14, Y-15, Y-18
+// proves: Y-3, Y-12, Y-14, Y-15, Y-18, Y-21
 async fn seeds(s: &mut Stage, variant: Variant, build: Build, default: &str) -> Result<()> {
     if build == Test {
         s.use_test_build().await?;
@@ -88,7 +95,9 @@ async fn seeds(s: &mut Stage, variant: Variant, build: Build, default: &str) -> 
     if variant == Backfill {
         s.grant_besides("--backfill").await?;
     }
-    if s.env.cluster.shards().len() > 1 {
+    if variant == Replicate {
+        s.grant_besides("--replicate").await?;
+    } else if s.env.cluster.shards().len() > 1 {
         s.grant_besides("--rebalance").await?;
     }
     let scenarios =

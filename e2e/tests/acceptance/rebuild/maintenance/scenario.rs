@@ -99,6 +99,10 @@ impl Scenario {
                 spec["rebalance"] = json!({"distributed": format!("{target}_all")});
                 accept.extend(["MixedReads", "RepeatedInserts", "Deduplication"]);
             }
+            Variant::Replicate => {
+                spec["replicate"] = json!({});
+                accept.extend(old.engine.sums().then_some("RepeatedRows"));
+            }
         }
         if let Some(filter) = &self.filter {
             spec["where"] = json!(filter);
@@ -127,7 +131,7 @@ fn step(moment: Moment, tables: &Tables, lane: Lane, random: &mut StdRng) -> Ste
 
 /// Two of five seeds have a filter. It matches a new id of each insert, so that it is not refused after a TRUNCATE.
 fn condition(seed: u64, tables: &Tables, random: &mut StdRng) -> Option<String> {
-    if tables.variant == Variant::Rebalance || !matches!(seed % 5, 1 | 2) {
+    if matches!(tables.variant, Variant::Rebalance | Variant::Replicate) || !matches!(seed % 5, 1 | 2) {
         return None;
     }
     let pick: u64 = random.random_range(0..4);

@@ -17,6 +17,7 @@ pub enum Variant {
     Rebuild,
     Backfill,
     Rebalance,
+    Replicate,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -61,6 +62,15 @@ const REBUILDS: [(Engine, Engine); 11] = [
 const BACKFILLS: [(Engine, Engine); 4] =
     [(Plain, Summing), (Plain, Plain), (Plain, Aggregating), (Plain, Versioned)];
 const REBALANCES: [(Engine, Engine); 2] = [(Plain, Plain), (Versioned, Versioned)];
+const REPLICATES: [(Engine, Engine); 7] = [
+    (Plain, Plain),
+    (Versioned, Versioned),
+    (Summing, Summing),
+    (VersionedCollapsing, VersionedCollapsing),
+    (Plain, Plain),
+    (Aggregating, Aggregating),
+    (WithTombstones, WithTombstones),
+];
 /// After so many seeds with the pairs above, each of those below has one.
 const COMMON_TURNS: usize = 8;
 const RARER_BACKFILLS: [(Engine, Engine, Shape); 8] = [
@@ -91,6 +101,7 @@ impl Variant {
             Self::Rebuild => (&REBUILDS[..], &[][..]),
             Self::Backfill => (&BACKFILLS[..], &RARER_BACKFILLS[..]),
             Self::Rebalance => (&REBALANCES[..], &RARER_REBALANCES[..]),
+            Self::Replicate => (&REPLICATES[..], &[][..]),
         };
         let (old, new) = common[seed as usize % common.len()];
         let turn = seed as usize % (COMMON_TURNS + rarer.len());
@@ -200,7 +211,10 @@ impl Tables {
         };
         let new_order =
             if variant == Variant::Backfill { "account, id, day, expires" } else { "account, id" };
-        let (old, new) = (define(old, old_partition, old_order), define(new, new_partition, new_order));
+        let (old, mut new) = (define(old, old_partition, old_order), define(new, new_partition, new_order));
+        if variant == Variant::Replicate {
+            new.keys = format!("{}, replicated_deduplication_window = 0", old.keys);
+        }
         Self { variant, shape, old, new, has_ttl, has_block_columns }
     }
 
@@ -239,17 +253,26 @@ impl Tables {
         format!("SELECT {keys}, {values} FROM {rows} WHERE id % {EXPIRED} != 0{groups}")
     }
 
-    /// Creates the tables, with these rows in the first shard. A backfill's view has not seen them.
+    /// Creates the tables, with these rows in the first shard, or on each plain copy in turn. A backfill's view has not seen them.
     pub async fn create(&self, trial: &Trial<'_>, inserts: &[String]) -> Result<()> {
         let create = async |suffix, Definition { engine, keys }: &Definition| {
             trial
                 .create_beside(suffix, Table { columns: &engine.columns(), engine: engine.sql(), keys })
                 .await
         };
-        create(self.source_suffix(), &self.old).await?;
+        let mut copies = 1;
+        if self.variant == Variant::Replicate {
+            let Definition { engine, keys } = &self.old;
+            let plain =
+                format!("CREATE TABLE {{table}} ({}) ENGINE = {} {keys}", engine.columns(), engine.sql());
+            trial.sql_everywhere(&plain).await?;
+            copies = trial.stage.env.cluster.members.len();
+        } else {
+            create(self.source_suffix(), &self.old).await?;
+        }
         create("__pub_new", &self.new).await?;
-        for rows in inserts {
-            trial.sql(&format!("INSERT INTO {} {rows}", self.source())).await?;
+        for (at, rows) in inserts.iter().enumerate() {
+            trial.sql_on(at % copies, &format!("INSERT INTO {} {rows}", self.source())).await?;
         }
         if self.variant == Variant::Backfill {
             create("", &self.new).await?;

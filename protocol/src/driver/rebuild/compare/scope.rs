@@ -101,8 +101,8 @@ impl Shown {
         let mut digest = Canonical::new("rebuild-scope/v1");
         let (mut copied, mut parts, mut patches) = (Vec::new(), Both::<Vec<&Part>>::default(), 0);
         for at in read_together(&step.run.record, scope.group) {
-            let (group, Both { old, new }) =
-                (&step.run.record.groups[at], step.copiers[at].tables.map(|it| &it.parts));
+            let (group, copier) = (&step.run.record.groups[at], &step.copiers[at]);
+            let (old, new) = (&copier.tables.old.parts, copier.parts().new);
             let ends: Ends = match only {
                 Some(id) => {
                     let keys =
@@ -138,7 +138,7 @@ impl Shown {
 
 /// The groups that one query reads. The kept partitions of a backfill stay on their shards, even if its views link the groups.
 fn read_together(record: &Rebuild, group: usize) -> Range<usize> {
-    if record.variant.crosses_shards() { record.linked(group) } else { group..group + 1 }
+    if record.variant.pools_rows() { record.linked(group) } else { group..group + 1 }
 }
 
 /// The first scope, and those after it that fit into the same query.
@@ -171,6 +171,12 @@ pub(super) async fn ask(
         partitions: (partition != WHOLE_TABLE)
             .then(|| batch.iter().map(|it| it.scope.partition.clone()).collect()),
         copied,
+        owners: step
+            .copiers
+            .iter()
+            .filter(|it| it.owns_candidate)
+            .map(|it| step.method.shard_of(&it.server.uuid))
+            .collect(),
         keys: keys.clone(),
         alive_at_seconds: step.as_of_ms / 1_000 + EXPIRY_MARGIN_SECONDS,
     };
@@ -189,7 +195,8 @@ pub(super) fn unseen_rows<P>(
     let mut unseen = 0;
     for at in read_together(&step.run.record, batch[0].scope.group) {
         let (group, copier) = (&step.run.record.groups[at], &step.copiers[at]);
-        for table in [copier.tables.old, copier.tables.new] {
+        for table in [copier.tables.old].into_iter().chain(copier.owns_candidate.then_some(copier.tables.new))
+        {
             let is_compared = |part: &&Part| {
                 table.name == copier.tables.new.name || part.min_block < group.watermark(&part.partition).end
             };

@@ -63,8 +63,8 @@ impl Totals {
         for ((&at, group), copier) in self.0.iter_mut().zip(copiers) {
             let mut tables = sources(step.method, copier);
             (0..tables.len()).for_each(|view| _ = group.sources.entry(view).or_default());
-            tables
-                .push((step.method.feeds().next().map_or(step.method, |(view, _)| view), copier.tables.new));
+            let of_candidate = step.method.feeds().next().map_or(step.method, |(view, _)| view);
+            tables.extend(copier.owns_candidate.then_some((of_candidate, copier.tables.new)));
             let mut all =
                 Vec::from_iter(group.sources.values_mut().chain([&mut group.candidate]).zip(tables));
             all.retain(|(sums, (_, table))| sums.sums(&table.parts).is_none());

@@ -124,7 +124,7 @@ impl Cleaner {
         for (at, replay) in replays.into_iter().enumerate() {
             let (Both { old, new }, group) = (copiers[at].parts(), &round.run.record.groups[at]);
             let mut deletion = uncounted_rows(group, new);
-            if group.copied.is_empty() {
+            if round.run.record.groups[round.run.record.linked(at)].iter().all(|it| it.copied.is_empty()) {
                 self.doubts.add_group(at);
             }
             self.doubts.add(at, &deletion.partitions);
@@ -135,7 +135,9 @@ impl Cleaner {
             }
             // A lightweight DELETE cannot share a statement with the ALTER DELETE, so if both are needed,
             // it waits for a later round.
-            let change = if let Some(rows) = next_to_delete(round, at, deletion).await? {
+            let change = if !copiers[at].owns_candidate {
+                None
+            } else if let Some(rows) = next_to_delete(round, at, deletion).await? {
                 check_room(round, at, &rows).await?;
                 Some(Change::Delete(rows))
             } else if masks && has_rows(round, at, &repeated).await? {
@@ -235,7 +237,7 @@ impl Cleaner {
         round: &mut Round<'_, '_, impl RebuildPort>,
         at: usize,
     ) -> Step<Option<Replay>> {
-        let (reader, Copier { server, tables, source }) = (round.reader(at), &round.copiers[at]);
+        let (reader, Copier { server, tables, source, .. }) = (round.reader(at), &round.copiers[at]);
         let group = &mut round.run.record.groups[at];
         let mut changed = changes::changed(group, source, self.agreed.get(&at), server.now_seconds());
         let misses_rows = may_miss_expired_rows(group, reader.method, tables.old.parts.last_mutation);

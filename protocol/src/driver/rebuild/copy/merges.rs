@@ -152,7 +152,7 @@ impl Merges {
 /// anyway. A failure is harmless, because the merges then only start later.
 async fn start_merges(run: &mut Run<'_, impl RebuildPort>, pairs: &[Pair<'_>]) -> Step<Vec<LocalOutcome>> {
     let mut orders = Vec::new();
-    for Pair { server, tables } in Pair::first_of_groups(pairs) {
+    for Pair { server, tables } in Pair::first_of_candidates(pairs) {
         if tables.new.keeper_path.is_some() {
             orders.push(run.journal.order(&server.uuid, Statement::Merge(tables.new.name.clone())));
         }

@@ -25,6 +25,7 @@ use super::pair::Pair;
 use super::port::RebuildPort;
 use super::run::Run;
 use super::stop::Step;
+use super::stop::waits;
 use crate::driver::rebuild::settings;
 use crate::observation::parts::Ends;
 use crate::observation::rebuild::TableSnapshot;
@@ -35,6 +36,8 @@ use crate::rebuild::tails::Tails;
 use crate::rebuild::{bulk, tails};
 use crate::record::rebuild::{Group, Stage};
 use crate::sql::marks::Mark;
+use crate::types::identity::ServerUuid;
+use crate::types::rule::Rule;
 use choice::{confirmed_chunks, next_chunks};
 use cleanup::Cleaner;
 pub(super) use cleanup::{give_up_merged_tails, is_comparable};
@@ -127,6 +130,7 @@ impl CopyState {
         let goals = fetch_committed(run, &first).await?;
         let snapshot = without_mutations(run, first).await?;
         let copiers = &Copier::all(&run.record, &snapshot)?;
+        wait_for_a_survey_of_new_rivals(method, copiers)?;
         let is_behind = self.copy(run, method, copiers, goals).await? == RoundEnd::Behind
             || self.follow_dictionaries(run, method, copiers).await?
             || (!is_paused && self.move_the_rest(run, method, &snapshot).await?)
@@ -251,6 +255,16 @@ impl CopyState {
         self.cleaner.cannot_mask = None;
         self.tails.iter_mut().for_each(|tails| tails.overruns = 0);
     }
+}
+
+/// In a union, no row is copied from a server that the survey has not compared with the other copies of its shard (Y-21).
+fn wait_for_a_survey_of_new_rivals(method: &Method, copiers: &[Copier<'_>]) -> Step<()> {
+    let has_rows =
+        |server: &ServerUuid| copiers.iter().any(|it| it.server.uuid == *server && it.source.rows() > 0);
+    if method.copies.new_rival(has_rows).is_some() {
+        return Err(waits(Rule::Y21, "a further copy has got rows, which must be checked first").into());
+    }
+    Ok(())
 }
 
 fn begun_groups(groups: &[Group]) -> usize {

@@ -47,8 +47,8 @@ struct Transfer<'a> {
     effort: Effort,
 }
 
-/// The chunks whose checksums are added up and verified together. Usually that is one chunk. In a rebalance it is those of all
-/// shards, because any shard may get rows from any other.
+/// The chunks whose checksums are added up and verified together. Usually that is one chunk. In a rebalance or a union it is those
+/// of all groups, because one candidate may get the rows of several.
 struct Batch<'a> {
     groups: Range<usize>,
     transfers: Vec<&'a Transfer<'a>>,
@@ -88,11 +88,7 @@ pub(super) async fn copy_and_prove(
     }
     check_lookups(round.run.port, round.method).await?;
     let each = transfers.iter().map(|it| it.bytes(round.method, &round.run.record.groups[it.group], &[]));
-    round.room.take(if round.method.variant.crosses_shards() {
-        each.sum()
-    } else {
-        each.max().unwrap_or(0)
-    })?;
+    round.room.take(if round.method.variant.pools_rows() { each.sum() } else { each.max().unwrap_or(0) })?;
     let begun_ms = round.run.now_ms();
     let read = copy(round, &transfers).await?;
     check_lookups(round.run.port, round.method).await?;
@@ -133,8 +129,8 @@ async fn prove(
     transfers: &[Transfer<'_>],
     read: &[Checksum],
 ) -> Step<u64> {
-    if round.method.variant.crosses_shards() {
-        // An INSERT across shards may have written to any replica, so fetch its parts before reading their checksums.
+    if round.method.variant.pools_rows() {
+        // The INSERTs may have written to any replica, so fetch its parts before reading their checksums.
         sync(round.run.port, round.copiers.iter().map(|it| it.pair().candidate()).collect()).await?;
     }
     let snapshot = round.run.snapshot().await;
@@ -366,7 +362,7 @@ impl<'a> Batch<'a> {
         }
         let is_slicing = groups.iter().any(|group| group.sliced.is_some());
         for at in self.groups.clone() {
-            groups[at].accept_chunk(&after[at].tables.new.parts);
+            groups[at].accept_chunk(after[at].parts().new);
             groups[at].checkpoint.take_if(|_| !is_slicing);
         }
     }

@@ -11,6 +11,7 @@ mod losses;
 mod neighbours;
 mod outlook;
 mod rebalance;
+mod replicate;
 mod scene;
 mod trial;
 mod writers;
@@ -33,6 +34,7 @@ use crate::rebuild::backfill::all_at_once;
 use crate::rebuild::chunk::Size;
 use crate::rebuild::memory::Writing;
 use crate::rebuild::method::Method;
+use crate::rebuild::replicate::definition::deduplication_warning;
 use crate::rebuild::sources;
 use crate::rebuild::sources::Source;
 use crate::rebuild::storage::Storage;
@@ -64,6 +66,7 @@ pub(super) struct Surveyor {
     logs: SurveyedLogs,
     kept_rows: KeptRows,
     sample: Option<Sample>,
+    union: replicate::Union,
     last: Option<Surveyed>,
 }
 
@@ -78,6 +81,10 @@ impl Surveyor {
     pub(super) fn keep(&mut self, method: &Method, request: &Request, now_ms: u64) {
         let until_ms = now_ms + SURVEY_EVERY_MS;
         self.last = Some(Surveyed { method: method.clone(), generation: request.generation, until_ms });
+    }
+
+    pub(super) fn outdate(&mut self) {
+        self.last = None;
     }
 
     /// There is none if the spec has changed since, or the next survey is due.
@@ -134,7 +141,7 @@ pub(super) async fn first_survey(
     view.rows_left = found.rows;
     view.bytes_left = view.bytes;
     let pairs = Pair::all(&request.names, &found.snapshot)?;
-    trial::check_candidate(&pairs)?;
+    trial::check_candidate(&pairs, found.variant == Variant::Union)?;
     request.variant.backfill().map_or(Ok(()), |kept| check_kept(kept, &pairs))?;
     let copiers = Pair::first_of_groups(&pairs);
     let servers = Vec::from_iter(copiers.iter().map(|it| it.server));
@@ -157,7 +164,7 @@ pub(super) async fn survey(
     surveyor: &mut Surveyor,
     view: &mut View,
 ) -> Result<Survey, Finding> {
-    let Surveyor { logs, kept_rows, sample, .. } = surveyor;
+    let Surveyor { logs, kept_rows, sample, union, .. } = surveyor;
     let has_begun = view.record.as_ref().is_some_and(Rebuild::has_begun);
     // A backfill reports all that refuses it in one message.
     let mut refusals = Vec::new();
@@ -188,7 +195,10 @@ pub(super) async fn survey(
     view.disk_bytes = Some(disk_bytes(&storage, &pairs));
     let too_large_to_drop = storage.values().find_map(Storage::drop_warning);
     let variant = match &scene.variant {
-        Variant::Plain => Variant::Plain,
+        _ if request.replicates && replicate::extend(&scene, &mut storage, &mut method).await? => {
+            Variant::Union
+        }
+        Variant::Plain | Variant::Union => Variant::Plain,
         Variant::Backfill(backfill) => {
             let shardings =
                 backfill::extend(&scene, &writers, &lookups, &described, &mut method, &mut refusals).await?;
@@ -219,6 +229,10 @@ pub(super) async fn survey(
     view.warnings.extend(
         method.warnings.iter().cloned().chain(of_distributed).chain(too_large_to_drop).chain(of_threads),
     );
+    view.warnings.extend(deduplication_warning(first.tables));
+    if variant == Variant::Union {
+        refusals.extend(union.check(&scene, &method, view).await.err());
+    }
     view.warnings.extend(costs::warnings(port, request, &method, &copiers).await?);
     if sample.is_none() {
         let largest = copiers.iter().max_by_key(|it| it.tables.old.parts.rows()).unwrap_or(first);
@@ -292,7 +306,7 @@ async fn read_scene<'a, P: RebuildPort>(
     };
     let snapshot = port.snapshot(&ask).await;
     let variant = match request.variant.clone() {
-        Variant::Plain => Variant::Plain,
+        Variant::Plain | Variant::Union => Variant::Plain,
         Variant::Rebalance(distributed) => Variant::Rebalance(distributed),
         Variant::Backfill(kept) => Variant::Backfill(Backfilling {
             design: sources::design(&routes, &snapshot),
@@ -320,7 +334,7 @@ async fn describe(
     scene.port.describe(&scene.request.names, &others).await
 }
 
-/// The limit is lower for a rebalance, whose record has each watermark twice.
+/// The limit is lower if the groups are linked, because their record has each watermark twice.
 fn check_partitions(sources: &[Parts], links_groups: bool) -> Result<(), Finding> {
     let ids = Vec::from_iter(sources.iter().flat_map(|it| it.partitions().into_keys()));
     let longest = ids.iter().map(|it| it.len()).max().unwrap_or(0);

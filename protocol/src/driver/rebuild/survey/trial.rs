@@ -23,7 +23,8 @@ use crate::types::finding::{Finding, Severity};
 use crate::types::rule::Rule;
 use crate::types::server_error::{ACCESS_DENIED, QueryError, SYNTAX_ERROR};
 
-pub(super) fn check_candidate(pairs: &[Pair<'_>]) -> Result<(), Finding> {
+/// The survey of a union has checked which servers replicate its candidate.
+pub(super) fn check_candidate(pairs: &[Pair<'_>], is_union: bool) -> Result<(), Finding> {
     if let Some((server, new)) = pairs.iter().map(Pair::candidate).find(|(_, new)| new.parts.rows() > 0) {
         let (table, rows, on) = (&new.name.table, new.parts.rows(), &server.label);
         let message =
@@ -31,13 +32,13 @@ pub(super) fn check_candidate(pairs: &[Pair<'_>]) -> Result<(), Finding> {
         return Err(Rule::Y1.blocks(ErrorCode::CandidateInvalid, message));
     }
     let is_alike = |one: &Pair<'_>, other: &Pair<'_>| {
-        (one.group().old == other.group().old) == (one.group().new == other.group().new)
+        (is_union || (one.group().old == other.group().old) == (one.group().new == other.group().new))
             && one.tables.map(Table::definition) == other.tables.map(Table::definition)
     };
     if !pairs.iter().all(|one| pairs.iter().all(|other| is_alike(one, other))) {
         let replicates = |table: &Table| table.engine.starts_with("Replicated");
         let message = if pairs.iter().all(|it| !replicates(it.tables.old) && replicates(it.tables.new)) {
-            "candidate: it would replicate between servers that each have a separate copy of the target, and a rebuild cannot join those; stop the writers, fill a replicated table from each copy with INSERT SELECT, and publish that"
+            "candidate: it would replicate between servers that each have a separate copy of the target; unite those first, with spec.replicate or the command replicate"
         } else {
             "candidate: it must replicate between the same servers as the target, and each table needs one definition on all of them"
         };
@@ -86,7 +87,7 @@ pub(super) async fn try_everything(
     request: &Request,
 ) -> Result<(), Finding> {
     match &request.variant {
-        Variant::Plain => {}
+        Variant::Plain | Variant::Union => {}
         Variant::Backfill(_) => backfill::all_at_once(refusals_of_views(reader).await?)?,
         Variant::Rebalance(distributed) => {
             try_sharding(reader, |why| rebalance::refused(distributed, why)).await?;

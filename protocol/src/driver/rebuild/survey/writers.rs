@@ -54,7 +54,7 @@ impl<'a> Writers<'a> {
                 schedulers.iter().map(|it| it.workload(name).and_then(Workload::slots).unwrap_or(u64::MAX));
             waiting = Some(Waiting { workload: name, slots: slots.max().unwrap_or(u64::MAX) });
         }
-        let is_sharded = Pair::first_of_groups(&scene.pairs()?).len() > 1;
+        let is_sharded = Pair::first_of_candidates(&scene.pairs()?).len() > 1;
         let inflow = Inflow::new(scene.inlets.clone(), &scene.snapshot, is_sharded);
         let tables = scene.inlets.tables().cloned().collect();
         let logged = logs.writers(scene.port, tables, scene.snapshot.taken_ms() / 1_000).await?;

@@ -1,0 +1,138 @@
+//! Y-21: reads which shard each plain copy belongs to, what the copies share, and what refuses their union.
+
+use super::scene::Scene;
+use crate::admission::preflight::PreflightAsk;
+use crate::driver::ports::Catalog;
+use crate::driver::rebuild::copier::copies;
+use crate::driver::rebuild::failure::refused;
+use crate::driver::rebuild::port::{Question, RebuildPort};
+use crate::driver::rebuild::reader::Reader;
+use crate::driver::rebuild::view::View;
+use crate::observation::rebuild::SnapshotRequest;
+use crate::observation::unread::read_failure;
+use crate::rebuild::method::Method;
+use crate::rebuild::replicate::definition::check_candidate;
+use crate::rebuild::replicate::readers::{Surroundings, logged_warning};
+use crate::rebuild::replicate::shared::{self, Overlap, Probe};
+use crate::rebuild::risk::Risk;
+use crate::rebuild::storage::Storage;
+use crate::types::finding::Finding;
+use crate::types::identity::ServerUuid;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A sample holds for this many times as long as it took, so that sampling is a small part of the work on any table.
+const VALID_TIMES: u64 = 20;
+const LOGGED_MS: u64 = 3_600_000;
+
+/// Makes the method a union if a shard has several plain copies, and says whether it has. Otherwise only the engine changes.
+pub(super) async fn extend(
+    scene: &Scene<'_, impl RebuildPort>,
+    storage: &mut BTreeMap<ServerUuid, Storage>,
+    method: &mut Method,
+) -> Result<bool, Finding> {
+    let pairs = Vec::from_iter(scene.pairs()?.into_iter().map(|it| (it.server, it.tables)));
+    let copies = copies(scene.port, &scene.request.names, &scene.snapshot).await?;
+    check_candidate(&pairs, &copies)?;
+    let are_plain = pairs.iter().all(|(_, tables)| tables.old.keeper_path.is_none());
+    if !are_plain || copies.by_shard().all(|shard| shard.len() == 1) {
+        return Ok(false);
+    }
+    copies.add_up(storage);
+    copies.extend(method, scene.request.accepted.contains(&Risk::Deduplication));
+    Ok(true)
+}
+
+/// What one survey of a union leaves to the next.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Union {
+    /// It has the servers whose shard had rows on several copies when the sample was taken.
+    overlaps: BTreeMap<ServerUuid, Overlap>,
+    valid_until_ms: u64,
+    /// The users whose logged queries have read every copy. One process reads them once.
+    logged_readers: Option<BTreeSet<String>>,
+}
+
+impl Union {
+    /// Fails if the union would give wrong rows or wrong results. It gives the view the rows of each copy in any case.
+    pub(super) async fn check(
+        &mut self,
+        scene: &Scene<'_, impl RebuildPort>,
+        method: &Method,
+        view: &mut View,
+    ) -> Result<(), Finding> {
+        let probe = Probe::of(method, &scene.snapshot);
+        let mut checked = shared::check_order(method).and(check_surroundings(scene, method).await);
+        if checked.is_ok() {
+            checked = self.sample(scene, method, &probe).await;
+        }
+        let lines = scene.pairs()?.into_iter().map(|it| {
+            shared::line(&it.server.label, it.tables.old.parts.rows(), self.overlaps.get(&it.server.uuid))
+        });
+        view.copies = lines.collect();
+        checked?;
+        if self.logged_readers.is_none() {
+            let since_ms = scene.snapshot.taken_ms().saturating_sub(LOGGED_MS);
+            self.logged_readers =
+                Some(scene.port.readers_of_all_replicas(&scene.request.names, since_ms).await?);
+        }
+        view.warnings.extend(self.logged_readers.as_ref().and_then(logged_warning));
+        if self.overlaps.is_empty() {
+            return Ok(());
+        }
+        view.warnings.extend(shared::left_out_warning(method, &probe));
+        let accepts_repeats = scene.request.accepted.contains(&Risk::RepeatedRows);
+        shared::check_overlaps(method, &probe, &self.overlaps, accepts_repeats)
+    }
+
+    async fn sample(
+        &mut self,
+        scene: &Scene<'_, impl RebuildPort>,
+        method: &Method,
+        probe: &Probe,
+    ) -> Result<(), Finding> {
+        let (port, rivals) = (scene.port, method.copies.rivals());
+        let begun_ms = port.now().boot_ms;
+        if self.overlaps.keys().eq(rivals.iter().copied()) && begun_ms < self.valid_until_ms {
+            return Ok(());
+        }
+        self.overlaps.clear();
+        let Some(server) = scene.snapshot.servers.iter().find(|it| rivals.contains(&it.uuid)) else {
+            return Ok(());
+        };
+        let answer = Reader { port, method, server }.ask(Question::Shared(probe.clone())).await;
+        let answer = answer.map_err(|error| refused("a query over all replicas", &server.label, error))?;
+        for rival in rivals {
+            let count = |kind: &str| {
+                let own =
+                    answer.iter().filter(|it| it.hash == method.shard_of(rival) && it.partition == kind);
+                own.map(|it| it.rows).sum::<u64>()
+            };
+            let (mirrored, shared) = (count("mirrored"), count("mirrored") + count("shared"));
+            self.overlaps.insert(rival.clone(), Overlap { sampled: count("own") + shared, shared, mirrored });
+        }
+        self.valid_until_ms = begun_ms + VALID_TIMES * (port.now().boot_ms - begun_ms);
+        Ok(())
+    }
+}
+
+async fn check_surroundings(scene: &Scene<'_, impl RebuildPort>, method: &Method) -> Result<(), Finding> {
+    let (port, names, target) = (scene.port, &scene.request.names, &method.mapping.old.name);
+    let triggers = scene.activity.members.iter().flat_map(|it| &it.triggers);
+    let views = triggers.filter(|(source, _)| source == target).map(|(_, view)| view);
+    let others = BTreeSet::from_iter(scene.inlets.tables().chain(views)).into_iter().cloned().collect();
+    let surroundings = Surroundings {
+        target,
+        copies: &method.copies,
+        inlets: &scene.inlets,
+        snapshot: &port.snapshot(&SnapshotRequest::without_parts(names, others)).await.whole()?,
+        configurations: &port.configurations().await?,
+    };
+    surroundings.objection().map_or(Ok(()), Err)?;
+    let facts = port.catalog().preflight(&PreflightAsk::of(names, String::new(), None)).await;
+    if let Some(failed) = facts.failures.first() {
+        return Err(read_failure(&failed.endpoint, failed.failure));
+    }
+    let mut readers =
+        facts.members.iter().flat_map(|its| its.definitions.iter().map(move |it| (&its.server_uuid, it)));
+    readers.find_map(|(server, reader)| surroundings.against_reader(server, reader)).map_or(Ok(()), Err)
+}

@@ -1,0 +1,140 @@
+//! Judges the definitions of the copies and of their replicated successor, which must differ in nothing else (Y-21).
+
+use crate::observation::rebuild::{Both, Server, Table, TableSnapshot};
+use crate::rebuild::copies::Copies;
+use crate::rebuild::redesign::difference::difference;
+use crate::rebuild::redesign::shape_of;
+use crate::sql::parse::TableName;
+use crate::sql::quoting::identifier;
+use crate::sql::shape::Shape;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::rule::Rule;
+
+/// A message has room for this much of a definition or a difference.
+const TEXT_BYTES_MAX: usize = 3_000;
+pub const PLAIN_WINDOW: &str = "non_replicated_deduplication_window";
+const WINDOW: &str = "replicated_deduplication_window";
+const ASYNC_WINDOW: &str = "replicated_deduplication_window_for_async_inserts";
+
+/// Fails unless every server has the target, and either all have a plain copy with one definition or it is replicated already.
+pub(crate) fn check_copies(
+    target: &TableName,
+    snapshot: &TableSnapshot,
+    copies: &Copies,
+) -> Result<(), Finding> {
+    let refused = |why: String| Err(Rule::Y21.blocks(ErrorCode::TargetInvalid, format!("target: {why}")));
+    let all = snapshot.among(std::slice::from_ref(target));
+    let Some(&(first_server, first)) = all.first() else { return Ok(()) };
+    let (name, shape) = (&target.table, shape_of(&first.create_query)?);
+    if let Some(lacking) = snapshot.servers.iter().find(|it| it.named(target).is_none()) {
+        return refused(format!("{name} does not exist on {}; {}", lacking.label, creation(first, &shape)));
+    }
+    for &(server, table) in &all {
+        let (one, other) = (&first_server.label, &server.label);
+        let lines = difference(&shape, &shape_of(&table.create_query)?);
+        if !lines.is_empty() {
+            return refused(format!(
+                "{name} has another definition on {other} (+) than on {one} (-); make them equal with ALTER TABLE: {:.TEXT_BYTES_MAX$}",
+                lines.join("; ")
+            ));
+        }
+        let has_another_path = |(peer, its): &&(&Server, &Table)| {
+            copies.are_in_one_shard(&server.uuid, &peer.uuid) && its.keeper_path != table.keeper_path
+        };
+        if let Some((peer, _)) = all.iter().find(has_another_path) {
+            return refused(format!(
+                "{name} is replicated, but has another Keeper path on {} than on {other}, as after a swap that only some replicas have made; finish that swap, or stop the writers and publish a table with the rows of both",
+                peer.label
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// Says how to give a further server the table.
+fn creation(table: &Table, shape: &Shape) -> String {
+    let definition = shape.sql();
+    if shape.is_replicated || definition.len() > TEXT_BYTES_MAX || definition.contains("'[HIDDEN]'") {
+        return "run there what SHOW CREATE TABLE prints on another replica".to_owned();
+    }
+    let TableName { database, table } = &table.name;
+    format!("run there: CREATE TABLE {}.{} {definition}", identifier(database), identifier(table))
+}
+
+/// Makes a plain table's definition a replicated one that drops no more repeated inserts than the plain one did.
+/// `usual_window` is the server's value of `non_replicated_deduplication_window`.
+pub(crate) fn replicate(shape: &mut Shape, usual_window: &str) {
+    if shape.is_replicated {
+        return;
+    }
+    let window = shape.settings().remove(PLAIN_WINDOW).unwrap_or_else(|| usual_window.to_owned());
+    for setting in [WINDOW, ASYNC_WINDOW] {
+        shape.remove_setting(setting);
+        let settings = [shape.key("SETTINGS"), vec![format!("{setting} = {window}")]].concat();
+        shape.set("SETTINGS", settings.join(", "));
+    }
+    shape.is_replicated = true;
+}
+
+/// Fails unless the candidate is the target with replication, and its replicas are exactly those of each shard.
+pub(crate) fn check_candidate(pairs: &[(&Server, Both<&Table>)], copies: &Copies) -> Result<(), Finding> {
+    let refused =
+        |why: String| Err(Rule::Y21.blocks(ErrorCode::CandidateInvalid, format!("candidate: {why}")));
+    for (server, Both { old, new }) in pairs {
+        let (mut plain, mut replicated) = (shape_of(&old.create_query)?, shape_of(&new.create_query)?);
+        if !replicated.is_replicated {
+            return refused(format!(
+                "it is not replicated on {}; give it a Replicated*MergeTree engine",
+                server.label
+            ));
+        }
+        if !plain.is_replicated && !replicated.settings().contains_key(WINDOW) {
+            return refused(format!(
+                "it would drop an insert that equals a recent one, which the target keeps; give it SETTINGS {WINDOW} = 0, {ASYNC_WINDOW} = 0, or the windows that you want"
+            ));
+        }
+        for shape in [&mut plain, &mut replicated] {
+            shape.set("SETTINGS", String::new());
+            shape.is_replicated = true;
+        }
+        if let Some(line) = difference(&plain, &replicated).first() {
+            return refused(format!(
+                "replicate changes nothing but the replication, so make this change with a rebuild of its own: {line:.TEXT_BYTES_MAX$}"
+            ));
+        }
+        for (other, its) in pairs {
+            let (are_peers, replicate) =
+                (copies.are_in_one_shard(&server.uuid, &other.uuid), its.new.keeper_path == new.keeper_path);
+            if are_peers != replicate {
+                let (are, paths) = if are_peers {
+                    ("one shard", "different Keeper paths")
+                } else {
+                    ("different shards", "the same Keeper path")
+                };
+                return refused(format!(
+                    "{} and {} are in {are}, but the new table has {paths} on them; give each shard its own value of the macro shard, or name a candidate with other paths",
+                    server.label, other.label
+                ));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Says what becomes of repeated inserts, if the rebuild makes the table replicated.
+pub(crate) fn deduplication_warning(tables: Both<&Table>) -> Option<String> {
+    if tables.old.keeper_path.is_some() || tables.new.keeper_path.is_none() {
+        return None;
+    }
+    let window = Shape::parse(&tables.new.create_query)?.settings().remove(WINDOW);
+    Some(if window.as_deref() == Some("0") {
+        format!(
+            "as before, a repeated insert is stored again; to have it dropped, run after the switch: ALTER TABLE … RESET SETTING {WINDOW}, {ASYNC_WINDOW}"
+        )
+    } else {
+        format!(
+            "the replicated table drops an insert that equals a recent one; to keep such rows, give it SETTINGS {WINDOW} = 0"
+        )
+    })
+}

@@ -1,0 +1,91 @@
+//! Y-21: the SQL with which a union reads the plain copies on all replicas, and the servers' configuration.
+
+use super::blocks::WITH_DELETED_ROWS;
+use super::hashes::{key_values, of_columns};
+use crate::clickhouse::sql::{Inner, OWN_DATABASES, literal, literals};
+use publication_protocol::rebuild::method::Method;
+use publication_protocol::rebuild::replicate::definition::PLAIN_WINDOW;
+use publication_protocol::rebuild::replicate::shared::{Probe, RUN_ROWS, Sameness};
+use publication_protocol::sql::parse::TableName;
+use publication_protocol::sql::quoting::identifier;
+
+/// The table on every server. `_shard_num` then numbers the servers.
+pub(super) fn on_every_replica(method: &Method, name: &TableName) -> String {
+    format!("clusterAllReplicas({})", literals([method.copies.cluster.as_str(), &name.database, &name.table]))
+}
+
+/// The real shard of the server with this number.
+fn shard_of(method: &Method, number: &str) -> String {
+    format!("toUInt32({:?}[{number}])", method.copies.shards())
+}
+
+/// Continues a list of key values with the row's real shard, because rows of different shards never meet. It is empty outside of a union.
+pub(super) fn and_real_shard(method: &Method) -> String {
+    let shards = method.copies.shards();
+    if shards.first() == shards.last() {
+        String::new()
+    } else {
+        format!(", {}", shard_of(method, "_shard_num"))
+    }
+}
+
+/// The fields of a `Seat`, the macros, and the deduplication window of a plain table.
+pub(in crate::clickhouse) fn configuration() -> [Inner; 3] {
+    [
+        "SELECT cluster, shard_num, toBool(internal_replication) FROM system.clusters WHERE is_local"
+            .to_owned(),
+        "SELECT macro, substitution FROM system.macros".to_owned(),
+        format!("SELECT value FROM system.merge_tree_settings WHERE name = {}", literal(PLAIN_WINDOW)),
+    ]
+    .map(Inner)
+}
+
+/// The tables of the MergeTree family that are not replicated.
+pub(in crate::clickhouse) fn plain_tables() -> Inner {
+    Inner(format!(
+        "SELECT toValidUTF8(database), toValidUTF8(name) FROM system.tables \
+         WHERE {OWN_DATABASES} AND endsWith(engine, 'MergeTree') AND NOT match(engine, '^(Replicated|Shared)')"
+    ))
+}
+
+/// The answer to `Question::Shared`. The sample only chooses what to look for, so it may have deleted rows.
+pub(super) fn shared(method: &Method, Probe { stride, key, sameness, .. }: &Probe) -> String {
+    let copies = on_every_replica(method, &method.mapping.old.name);
+    let settings = if method.skips_deleted_rows { WITH_DELETED_ROWS } else { "" };
+    let is_sampled = |value: &str| {
+        format!(
+            "({value}) GLOBAL IN (SELECT {value} FROM {copies} PREWHERE _part_offset % {stride} < {RUN_ROWS}{settings})"
+        )
+    };
+    let (row, totals, count) = match sameness {
+        Sameness::Columns(columns) if columns.is_empty() => {
+            ("materialize(0)".to_owned(), "0".to_owned(), "count()")
+        }
+        Sameness::Columns(columns) => (of_columns(columns), "0".to_owned(), "count()"),
+        Sameness::Totals { identity, sums } => {
+            let each = sums.iter().map(|it| {
+                // The last digits of a sum of floats depend on the order of its merges.
+                format!(
+                    ", {}({}({}))",
+                    if it.error > 0 { "toFloat32" } else { "" },
+                    it.function,
+                    identifier(&it.column.name)
+                )
+            });
+            let totals = format!("cityHash64(toString(tuple(0{})))", String::from_iter(each));
+            (format!("cityHash64({})", key_values(method, identity)), totals, "toUInt64(1)")
+        }
+    };
+    let by_index = if key.is_empty() { "1".to_owned() } else { is_sampled(&key.join(", ")) };
+    let of_each_copy = format!(
+        "SELECT _shard_num AS __copy, {row} AS __row, {totals} AS __totals, {count} AS __count FROM {copies} WHERE {by_index} AND {} GROUP BY __copy, __row",
+        is_sampled(&row)
+    );
+    format!(
+        "SELECT CAST(multiIf(countEqual(__counts, __own) > 1, 'mirrored', length(__counts) > 1, 'shared', 'own'), 'String') AS __partition, \
+         sum(__own) AS __rows, toUInt64(__on) AS __hash \
+         FROM (SELECT groupArray(__copy) AS __copies, groupArray(__count) AS __counts FROM ({of_each_copy}) GROUP BY __row, __totals, {}) \
+         ARRAY JOIN __copies AS __on, __counts AS __own GROUP BY __partition, __hash",
+        shard_of(method, "__copy")
+    )
+}
