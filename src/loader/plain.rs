@@ -13,6 +13,14 @@ pub(crate) struct PlainTable {
     pub is_inner: bool,
 }
 
+#[derive(Debug)]
+pub(crate) struct Listing {
+    /// The plain MergeTree tables that any server has, apart from the operator's own.
+    pub plain: Vec<PlainTable>,
+    /// The tables, views and dictionaries that some server lacks.
+    pub uneven: BTreeSet<String>,
+}
+
 #[derive(Deserialize)]
 struct Listed {
     name: String,
@@ -21,10 +29,10 @@ struct Listed {
 }
 
 impl Target {
-    /// The plain MergeTree tables that any server has in this table's database, apart from the operator's own.
-    pub(crate) async fn plain_tables(&self, session: &Session) -> Result<Vec<PlainTable>> {
+    /// Lists this table's database on all servers.
+    pub(crate) async fn listing(&self, session: &Session) -> Result<Listing> {
         let sql = format!(
-            "SELECT DISTINCT name, uuid, engine FROM clusterAllReplicas({}, system.tables) WHERE database = {}",
+            "SELECT name, uuid, engine FROM clusterAllReplicas({}, system.tables) WHERE database = {}",
             literal(&self.cluster),
             literal(&self.database)
         );
@@ -45,6 +53,14 @@ impl Target {
             let view = all.iter().find(is_its_view);
             PlainTable { name: view.unwrap_or(table).name.clone(), is_inner: view.is_some() }
         });
-        Ok(Vec::from_iter(BTreeSet::from_iter(plain)))
+        let is_uneven = |name: &&String| {
+            !is_derived(name)
+                && !name.starts_with(".inner")
+                && all.iter().filter(|it| it.name == **name).count() < self.replicas.len()
+        };
+        Ok(Listing {
+            plain: Vec::from_iter(BTreeSet::from_iter(plain)),
+            uneven: all.iter().map(|it| &it.name).filter(is_uneven).cloned().collect(),
+        })
     }
 }

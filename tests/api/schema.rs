@@ -61,6 +61,8 @@ fn messages(value: &Value, found: &mut Vec<String>) {
 fn every_rule_has_an_object_that_breaks_it() {
     let mut rules = Vec::new();
     messages(&serde_json::to_value(api::crds().expect("crds")).expect("json"), &mut rules);
+    // A manifest cannot set a status, so the acceptance case `replicate_is_confirmed_by_the_status` breaks this rule.
+    rules.retain(|rule| !rule.contains("ignores spec.replicate"));
     let bad = fixtures("bad");
     let unproven: Vec<_> =
         rules.iter().filter(|rule| !bad.iter().any(|f| rule.contains(expectation(f)))).collect();

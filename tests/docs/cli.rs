@@ -22,9 +22,12 @@ fn every_command_has_its_section_with_options_and_exit_codes() {
     let for_all = section("Options of every command");
     for command in commands() {
         let text = section(command.get_name());
-        // These two sections say only how they differ from that of `rebuild`.
-        let shared =
-            if ["backfill", "rebalance"].contains(&command.get_name()) { section("rebuild") } else { "" };
+        // These sections say only how they differ from that of `rebuild`.
+        let shared = if ["backfill", "rebalance", "replicate"].contains(&command.get_name()) {
+            section("rebuild")
+        } else {
+            ""
+        };
         for option in command.get_arguments().filter_map(|arg| arg.get_long()) {
             let named = |text: &str| text.contains(&format!("--{option}"));
             let known = named(text) || named(shared) || named(for_all) || option == "output";

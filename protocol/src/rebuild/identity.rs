@@ -82,7 +82,7 @@ impl Scan {
                 "several shards have rows with the same key; to keep the highest version, and of equal ones the row that is on its right shard, {accept}"
             ),
             Self::Tied { .. } if pools_rows => {
-                "servers have different rows with the same key and version, and nothing says which is newer; DELETE the older one".to_owned()
+                "servers have different rows with the same key and version, and nothing says which is newer; DELETE the one that is not to stay".to_owned()
             }
             Self::Joined { .. } if mapping.new.sign().is_some() => {
                 "rows with different old keys would cancel each other, also with Deduplication; keep every column of the old keys".to_owned()

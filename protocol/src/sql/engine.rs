@@ -133,7 +133,7 @@ impl Engine {
 
     /// Whether another table with this engine would get the same Keeper path.
     pub fn needs_fresh_path(&self) -> bool {
-        self.is_replicated() && self.text(0).is_some_and(|path| !path.contains("{uuid}"))
+        self.keeper_path().is_some_and(|path| !path.contains("{uuid}"))
     }
 
     /// The same engine for another table. The Keeper path keeps its macros, so the same servers replicate each other.
@@ -165,7 +165,9 @@ mod tests {
             fresh(r"ReplicatedReplacingMergeTree('/t/{shard}/it\'s, (odd/', '{replica}', v) ORDER BY (a, b)"),
             r"ReplicatedReplacingMergeTree('/t/{shard}/it\'s, (odd_{uuid}', '{replica}', v) ORDER BY (a, b)"
         );
-        assert_eq!(fresh("ReplacingMergeTree(v) ORDER BY a"), "ReplacingMergeTree(v) ORDER BY a");
+        for pathless in ["ReplacingMergeTree(v) ORDER BY a", "ReplicatedReplacingMergeTree(v) ORDER BY a"] {
+            assert_eq!(fresh(pathless), pathless);
+        }
     }
 
     #[test]

@@ -40,7 +40,8 @@ pub(super) async fn replicate(mut args: Args) -> Result<u8, Stop> {
             previewed => ready.extend(previewed?.map(|_| args.target.clone())),
         }
     }
-    note(&format!("\n{} tables can be replicated now, and {} cannot.", ready.len(), remaining.len()));
+    let count = ready.len() + remaining.len();
+    note(&format!("\nPlain tables: {count}. Ready to be replicated: {}.", ready.len()));
     if is_dry_run {
         return report(&remaining, "Dry run: nothing was changed.");
     }
@@ -90,7 +91,14 @@ async fn list(args: &mut Args, kube: &Kube, database: &str) -> Result<Vec<PlainT
     let cluster = args.cluster.insert(reference(&cluster));
     // No table has an empty name, so this finds only the servers.
     let servers = Place { client, namespace, cluster, database }.read(&args.connection, &session, "").await?;
-    Ok(servers.plain_tables(&session).await?)
+    let listing = servers.listing(&session).await?;
+    if !listing.uneven.is_empty() {
+        let names = Vec::from_iter(listing.uneven).join(", ");
+        note(&format!(
+            "Warning: some servers lack {names}. Create them there before clients use those servers."
+        ));
+    }
+    Ok(listing.plain)
 }
 
 /// Gives the rebuild that an interrupted command has left running, or else starts one. There is none if the table is replicated by now.

@@ -7,9 +7,11 @@ use crate::clickhouse::stack::Stack;
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
 use futures::future::try_join_all;
+use publication_protocol::admission::preflight::Definition;
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::unread::read_failure;
 use publication_protocol::rebuild::replicate::readers::Configuration;
+use publication_protocol::sql::parse::TableName;
 use publication_protocol::types::finding::Finding;
 use publication_protocol::types::identity::ServerUuid;
 use serde::de::DeserializeOwned;
@@ -71,6 +73,12 @@ impl SystemTables {
         found
             .plain_window
             .extend(stack.rows::<(String,)>().map_err(unread)?.into_iter().map(|(value,)| value));
+        let definition = |(database, table, engine, create_query)| Definition {
+            name: TableName { database, table },
+            engine,
+            create_query,
+        };
+        found.definitions.extend(stack.rows().map_err(unread)?.into_iter().map(definition));
         Ok((stack.server, found))
     }
 

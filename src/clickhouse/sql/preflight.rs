@@ -43,7 +43,7 @@ pub(in crate::clickhouse) fn empty_definitions() -> Inner {
 }
 
 /// The condition for the engines that can read or write another table.
-fn uses_tables() -> String {
+pub(super) fn uses_tables() -> String {
     let others = has_engine(&["Dictionary", "Distributed", "Buffer", "Merge", "Proxy", "StorageProxy"]);
     format!("(engine LIKE '%View' OR {others})")
 }

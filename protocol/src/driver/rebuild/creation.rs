@@ -229,6 +229,9 @@ fn new_table(name: &TableName, creation: &Creation, target: &Table) -> Result<Ne
 fn not_created(port: &impl RebuildPort, request: &Request, server: &Server, error: QueryError) -> Stop {
     let why = refused("the CREATE of the candidate", &server.label, error);
     match (why.code, &request.definition) {
+        (ErrorCode::AccessDenied, _) if request.replicates => Stop::Wait(why.remedied(
+            "The rebuildUser may not create tables. The platform team allows that with the statements that `grants --replicate` prints.",
+        )),
         (ErrorCode::AccessDenied, _) => Stop::Wait(why.remedied(
             "The rebuildUser may not create tables. The platform team allows that with the statements that `grants --rebuild-creates` prints. Or create the candidate with your own ClickHouse login.",
         )),

@@ -92,15 +92,23 @@ impl Table {
         };
         let create_view =
             format!("CREATE MATERIALIZED VIEW {} TO {table} {security}AS ", everywhere("_feed"));
+        let (first, each_copy) = if Shape::parse(storage).is_some_and(|it| !it.is_replicated) {
+            (
+                " If a shard has several replicas, first replicate that table and the view's source.",
+                " Every replica has its own rows in the old view, so repeat that INSERT on the others.",
+            )
+        } else {
+            ("", "")
+        };
         Some(format!(
             "{own} is a materialized view without TO, and its inner table cannot be replaced. These steps give it a table while inserts continue: \
              (1) {create_table} \
              (2) Run the statement that this prints: SELECT {} || as_select FROM system.tables WHERE database = {} AND name = {} FORMAT TSVRaw; \
-             (3) Backfill {database}.{own}_data. \
+             (3) Backfill {database}.{own}_data.{first} \
              (4) Compare the two, because only the old view has the history that its source has lost. To copy that, run this on one replica \
              of each shard, with a condition for keys that get no more inserts: \
              ALTER TABLE {table} DELETE WHERE <old keys> SETTINGS mutations_sync = 2; \
-             INSERT INTO {table} SELECT * FROM {view} WHERE <old keys> SETTINGS insert_deduplicate = 0; \
+             INSERT INTO {table} SELECT * FROM {view} WHERE <old keys> SETTINGS insert_deduplicate = 0;{each_copy} \
              (5) Repeat on the new table any ALTER that the inner table has got, and move the readers. Only then drop the old view",
             literal(&create_view),
             literal(database),

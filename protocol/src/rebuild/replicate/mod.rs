@@ -35,11 +35,14 @@ impl Copies {
     }
 
     /// Turns `method` into a union of these copies. It does not depend on which copies have rows, because that can change.
-    pub(crate) fn extend(self, method: &mut Method, deduplicates: bool) {
+    pub(crate) fn extend(self, method: &mut Method) {
         if !needs_an_order(method) {
-            // The highest version of a key is meant to win, on whichever copy it is.
-            method.pool_keys(deduplicates || method.mapping.new.family == Family::Replacing);
+            // The copies were meant to be one table, so the engine merges their rows as it does those of one copy.
+            method.pool_keys(true);
         }
+        method.warnings.extend(method.mapping.new.arbitrary_columns().map(|names| {
+            format!("for a key that several copies have, merges keep any one value of {}", names.join(", "))
+        }));
         method.warnings.push(NO_WAY_BACK.to_owned());
         method.variant = Variant::Union;
         method.copies = self;

@@ -19,7 +19,7 @@ const RUNS: u64 = 512;
 pub const RUN_ROWS: u64 = 1_024;
 /// Copies count as equal if this share of their sampled rows is on another copy as often, in percent.
 const EQUAL_PERCENT: u64 = 90;
-const KEEP_ONE: &str = "Have each row inserted on one replica only, and drop the shared partitions on all replicas but one, with ALTER TABLE … DROP PARTITION. Or stop the writers, and publish one copy.";
+const KEEP_ONE: &str = "Have each row inserted on one replica only. Give one replica the rows of the shared partitions that only the others have, and then drop those partitions on the others, with ALTER TABLE … DROP PARTITION. See docs/guides/replicate.md.";
 
 /// A query that takes a sample of every copy, and looks for its rows on the others.
 #[derive(Debug, Clone, PartialEq, Eq)]

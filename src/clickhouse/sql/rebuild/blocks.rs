@@ -20,6 +20,9 @@ pub(super) const LAST_BLOCK: &str = "toUInt64(extract(_part, '_[0-9]+_([0-9]+)')
 /// A query that ends in this must test `_row_exists` in every table that it reads.
 pub(super) const WITH_DELETED_ROWS: &str = " SETTINGS apply_deleted_mask = 0";
 
+/// A query that tests `_part_offset` only in PREWHERE needs this in WHERE. Otherwise 25.8 fails to apply a lightweight UPDATE to its rows.
+pub(super) const KEEPS_OFFSETS: &str = "NOT ignore(_part_offset)";
+
 /// Orders the rows of a partition as they were inserted. It has 112 bits, because a server aggregates a number much faster than a tuple.
 pub(super) fn place() -> String {
     format!("(bitShiftLeft(toUInt128({FIRST_BLOCK}), 48) + _part_offset)")

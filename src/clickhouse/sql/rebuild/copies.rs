@@ -1,7 +1,8 @@
 //! Y-21: the SQL with which a union reads the plain copies on all replicas, and the servers' configuration.
 
-use super::blocks::WITH_DELETED_ROWS;
+use super::blocks::{KEEPS_OFFSETS, WITH_DELETED_ROWS};
 use super::hashes::{key_values, of_columns};
+use crate::clickhouse::sql::preflight::uses_tables;
 use crate::clickhouse::sql::{Inner, OWN_DATABASES, literal, literals};
 use publication_protocol::rebuild::method::Method;
 use publication_protocol::rebuild::replicate::definition::PLAIN_WINDOW;
@@ -29,13 +30,18 @@ pub(super) fn and_real_shard(method: &Method) -> String {
     }
 }
 
-/// The fields of a `Seat`, the macros, and the deduplication window of a plain table.
-pub(in crate::clickhouse) fn configuration() -> [Inner; 3] {
+/// The fields of a `Seat`, the macros, the deduplication window of a plain table, and all that can show another table.
+pub(in crate::clickhouse) fn configuration() -> [Inner; 4] {
     [
         "SELECT cluster, shard_num, toBool(internal_replication) FROM system.clusters WHERE is_local"
             .to_owned(),
         "SELECT macro, substitution FROM system.macros".to_owned(),
         format!("SELECT value FROM system.merge_tree_settings WHERE name = {}", literal(PLAIN_WINDOW)),
+        format!(
+            "SELECT toValidUTF8(database), toValidUTF8(name), engine, toValidUTF8(create_table_query) FROM system.tables \
+             WHERE {OWN_DATABASES} AND {}",
+            uses_tables()
+        ),
     ]
     .map(Inner)
 }
@@ -54,7 +60,7 @@ pub(super) fn shared(method: &Method, Probe { stride, key, sameness, .. }: &Prob
     let settings = if method.skips_deleted_rows { WITH_DELETED_ROWS } else { "" };
     let is_sampled = |value: &str| {
         format!(
-            "({value}) GLOBAL IN (SELECT {value} FROM {copies} PREWHERE _part_offset % {stride} < {RUN_ROWS}{settings})"
+            "({value}) GLOBAL IN (SELECT {value} FROM {copies} PREWHERE _part_offset % {stride} < {RUN_ROWS} WHERE {KEEPS_OFFSETS}{settings})"
         )
     };
     let (row, totals, count) = match sameness {

@@ -1,6 +1,6 @@
 //! Y-19: the SQL that reads disks and volumes, and that shows which partitions and rows the candidate will have.
 
-use super::blocks::WITH_DELETED_ROWS;
+use super::blocks::{KEEPS_OFFSETS, WITH_DELETED_ROWS};
 use super::expiry::has_expired;
 use super::filter::{is_copied, matches, prewhere};
 use super::ranges::in_partitions;
@@ -130,7 +130,7 @@ fn sample(method: &Method, step: u64, condition: Option<String>, clauses: &str) 
     let is_sampled = format!("intDiv(_part_offset, {GRANULE_ROWS}) % {step} = 0");
     let undeleted = method.skips_deleted_rows.then(|| "_row_exists".to_owned());
     format!(
-        "{}{} WHERE {}{clauses}{}",
+        "{}{} WHERE {KEEPS_OFFSETS} AND ({}){clauses}{}",
         table(&method.mapping.old.name),
         prewhere([Some(is_sampled), undeleted]),
         condition.unwrap_or_else(|| "1".to_owned()),

@@ -1,4 +1,4 @@
-//! What a case file can say. `docs/internals/testing.md` has the same for its authors.
+//! What a case file can say.
 
 use publication_e2e::cluster::Lane;
 use publication_e2e::error::Context;

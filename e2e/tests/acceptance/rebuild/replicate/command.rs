@@ -14,6 +14,7 @@ async fn doctor(s: &Stage) -> Result<String> {
 // proves: Y-21
 pub async fn database(s: &mut Stage) -> Result<()> {
     s.allow_replicate().await?;
+    s.grant_besides("--backfill").await?;
     s.create("TABLE", "spans", "(id UInt64) ENGINE = MergeTree ORDER BY id").await?;
     s.create(
         "TABLE",
@@ -25,6 +26,7 @@ pub async fn database(s: &mut Stage) -> Result<()> {
     s.create("MATERIALIZED VIEW", "ids", "ENGINE = MergeTree ORDER BY id AS SELECT id FROM {db}.spans")
         .await?;
     s.merge_tree("fine", "id UInt64", "", "ORDER BY id").await?;
+    s.on_first("CREATE VIEW {db}.report AS SELECT count() FROM {db}.spans").await?;
     for member in 0..2 {
         s.on_member(member, &format!("INSERT INTO {{db}}.spans VALUES ({member})")).await?;
         for table in ["users", "totals"] {
@@ -35,21 +37,42 @@ pub async fn database(s: &mut Stage) -> Result<()> {
     expect(&said, &["separate copy", ".spans"].map(|it| said.contains(it)), &[true; 2])?;
 
     s.command_says("replicate {db} --accept RepeatedRows", 1, &["one table at a time"]).await?;
-    s.command_says("replicate {db}", 1, &["2 tables can be replicated now, and 2 cannot", "Pass --yes"])
-        .await?;
+    s.command_says(
+        "replicate {db}",
+        1,
+        &["some servers lack report.", "Plain tables: 4. Ready to be replicated: 2.", "Pass --yes"],
+    )
+    .await?;
     let left =
         ["replicate {db}.totals -n shop --accept RepeatedRows", "replicate {db}.ids -n shop  # a view"];
     s.command_says("replicate {db} --yes --max-pause 60s", 1, &left).await?;
     s.everywhere_gives("SELECT count(), (SELECT version FROM {db}.users FINAL) FROM {db}.spans", "2\t2")
         .await?;
 
-    s.replicate_says("ids", 1, &["without TO"]).await?;
-    s.on_first("DROP VIEW {db}.ids ON CLUSTER main SYNC").await?;
+    move_the_view(s).await?;
     s.replicate_says("totals --accept RepeatedRows", 0, &[]).await?;
     s.everywhere_gives("SELECT sum(hits) FROM {db}.totals", "3").await?;
     s.command_says("replicate {db}", 0, &["Every MergeTree table of {db} is replicated"]).await?;
     let said = doctor(s).await?;
     expect(&said, &said.contains("separate copy"), &false)
+}
+
+/// Follows the steps that give the view `ids` a table. Each server has a row in it whose source row is gone.
+async fn move_the_view(s: &Stage) -> Result<()> {
+    let words = ["without TO", "first replicate that table", "repeat that INSERT on the others"];
+    let said = s.replicate_says("ids", 1, &words).await?;
+    let between = |start: &str, end: &str| said.split_once(start).unwrap().1.split_once(end).unwrap().0;
+    s.env.cluster.sql(0, between("(1) ", ";")).await?;
+    let create_view = s.env.cluster.sql(0, between("that this prints: ", ";")).await?;
+    s.env.cluster.sql(0, &create_view).await?;
+    s.replicate_says("ids_data", 0, &[]).await?;
+    s.on_first("DELETE FROM {db}.spans WHERE 1").await?;
+    s.on_first("INSERT INTO {db}.spans VALUES (7)").await?;
+    s.command_says("backfill {db}.ids_data --yes --max-pause 60s --accept LostHistory", 0, &[]).await?;
+    let insert = format!("INSERT INTO {}", between("; INSERT INTO ", ";")).replace("<old keys>", "id < 7");
+    s.env.cluster.sql_everywhere(&insert).await?;
+    s.everywhere_gives("SELECT arraySort(groupArray(id)) FROM {db}.ids_data", "[0,1,7]").await?;
+    s.on_first("DROP VIEW {db}.ids ON CLUSTER main SYNC").await.map(drop)
 }
 
 /// Release 0.1.5 would write such a status without having done anything.

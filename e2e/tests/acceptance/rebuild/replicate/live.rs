@@ -179,6 +179,22 @@ pub async fn only_forwards(s: &mut Stage) -> Result<()> {
     expect("EXCHANGE entries", &s.entries("EXCHANGE").await?, &1)
 }
 
+/// ATTACH is no insert, so it passes the pause. It reaches the copy of the server that does not own the candidate's blocks.
+// proves: Y-21
+pub async fn late_rows(s: &mut Stage) -> Result<()> {
+    prepare(s).await?;
+    s.create("TABLE", "loaded", &format!("({EVENTS}) ENGINE = MergeTree {OLD}")).await?;
+    s.on_member(1, "INSERT INTO {db}.loaded SELECT number, 1, toDateTime('2020-01-15') FROM numbers(7)")
+        .await?;
+    let exchange = s.env.rule(on(s, Fault::HoldRequest, StatementKind::Exchange, ""))?;
+    s.rebuild(spec()).await?;
+    exchange.reached(1, LONG).await?;
+    s.on_member(1, "ALTER TABLE {db}.events ATTACH PARTITION 202001 FROM {db}.loaded").await?;
+    exchange.release();
+    s.rebuild_says("Failed", "has 7 rows that were not copied").await?;
+    s.replicate_says("events", 1, &["audit"]).await.map(drop)
+}
+
 /// The feeder's database would take the first server's RESET to the second, whose target still refuses what the feeder has stored.
 // proves: Y-21
 pub async fn late_server(s: &mut Stage) -> Result<()> {

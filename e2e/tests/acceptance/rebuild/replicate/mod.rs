@@ -30,6 +30,7 @@ pub const CASES: &[Case] = &[
     }),
     case("replicate_on_one_server", ONE_SERVER, |s| Box::pin(live::on_one_server(s))),
     case("replicate_has_no_way_back", 2, |s| Box::pin(live::only_forwards(s))),
+    case("replicate_audits_every_copy", 2, |s| Box::pin(live::late_rows(s))),
     case("replicate_keeps_a_feeder_paused_for_the_last_server", 2, |s| Box::pin(live::late_server(s))),
     case("replicate_with_the_operator_killed", 2, |s| Box::pin(live::killed(s, Victim::Operator, KILLS))),
     case("replicate_with_a_server_killed", 2, |s| Box::pin(live::killed(s, SECOND_SERVER, KILLS))),

@@ -76,6 +76,7 @@ pub async fn of_dependents(s: &mut Stage) -> Result<()> {
         s.create("TABLE", table, PLAIN).await?;
     }
     s.create("MATERIALIZED VIEW", "feed", "TO {db}.events AS SELECT id FROM {db}.raw").await?;
+    s.create("VIEW", "odd", "AS SELECT id FROM {db}.events WHERE id % 2").await?;
     let appends = "REFRESH EVERY 1 YEAR APPEND TO {db}.events EMPTY AS SELECT 1 AS id SETTINGS allow_experimental_refreshable_materialized_view = 1";
     let mut dependents = vec![
         (
@@ -85,7 +86,13 @@ pub async fn of_dependents(s: &mut Stage) -> Result<()> {
         ),
         ("TABLE", "(id UInt64) ENGINE = Distributed(each, {db}, raw)", "internal_replication"),
         ("VIEW", "AS SELECT id FROM clusterAllReplicas(main, {db}.events)", "with clusterAllReplicas()"),
-        ("VIEW", "AS SELECT id FROM cluster(spread, view(SELECT id FROM {db}.events))", "with cluster()"),
+        (
+            "VIEW",
+            "AS SELECT id FROM cluster(spread, view(SELECT id FROM {db}.events))",
+            "shards of its cluster spread",
+        ),
+        ("TABLE", "(id UInt64) ENGINE = Distributed(spread, {db}, feed)", "each row of {db}.feed"),
+        ("VIEW", "AS SELECT id FROM clusterAllReplicas(main, {db}.odd)", "reads {db}.odd with"),
     ];
     dependents.extend((s.lane != publication_e2e::cluster::Lane::V24_8).then_some((
         "MATERIALIZED VIEW",
@@ -105,6 +112,7 @@ pub async fn of_dependents(s: &mut Stage) -> Result<()> {
 
     s.on_member(0, reader).await?;
     s.create("TABLE", "other", "(id UInt64) ENGINE = Distributed('{cluster}', {db}, events, rand())").await?;
+    s.create("VIEW", "sunk", "AS SELECT id FROM clusterAllReplicas(main, {db}.sink)").await?;
     s.create("VIEW", "whole", "AS SELECT id FROM cluster(main, {db}.events)").await?;
     s.on_first("SELECT count() FROM clusterAllReplicas(main, {db}.events)").await?;
     s.replicate_says("events --dry-run", 0, &["these users have read the table so: harness"]).await.map(drop)

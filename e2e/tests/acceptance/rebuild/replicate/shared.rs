@@ -39,9 +39,18 @@ pub async fn plain_rows(s: &mut Stage) -> Result<()> {
         &["equal or nearly so", "DROP PARTITION", "400200 rows"],
     )
     .await?;
+    // This is the guide's remedy, which must keep the row that only the second copy has.
+    s.on_member(1, &logged("restored", 1, 900_000, 1)).await?;
+    let second = s.env.cluster.member(1)?;
+    let ((user, password), port) = (second.login(), second.spec.tcp_port);
+    s.on_first(&format!(
+        "INSERT INTO {{db}}.restored SELECT * FROM remote('127.0.0.1:{port}', {{db}}.restored, '{user}', '{password}') \
+         WHERE _partition_id = '202601' EXCEPT SELECT * FROM {{db}}.restored WHERE _partition_id = '202601'"
+    ))
+    .await?;
     s.on_member(1, "ALTER TABLE {db}.restored DROP PARTITION 202601").await?;
     s.replicate_says("restored", 0, &["0 of 200 sampled"]).await?;
-    s.everywhere_gives("SELECT count(), uniqExact(id) FROM {db}.restored", "400300\t400300").await?;
+    s.everywhere_gives("SELECT count(), uniqExact(id) FROM {db}.restored", "400301\t400301").await?;
 
     // A small partition is sampled too.
     s.create("TABLE", "retried", LOG).await?;
@@ -75,6 +84,8 @@ pub async fn plain_rows(s: &mut Stage) -> Result<()> {
 
 // proves: Y-21
 pub async fn merged_rows(s: &mut Stage) -> Result<()> {
+    // The new engine has no Keeper path there, so its first argument is a column.
+    s.replicated_database().await?;
     s.allow_replicate().await?;
     s.create("TABLE", "profiles", VERSIONS).await?;
     s.on_both("INSERT INTO {db}.profiles SELECT number, 1, 'first' FROM numbers(100)").await?;
@@ -104,6 +115,19 @@ pub async fn merged_rows(s: &mut Stage) -> Result<()> {
     }
     s.on_member(0, "OPTIMIZE TABLE {db}.totals FINAL").await?;
     s.replicate_says("totals --accept RepeatedRows", 1, &["equal or nearly so"]).await?;
+
+    // No merge combines the time of the last update, as in the budgets of a gateway.
+    let budgets = "(id UInt64, spent SimpleAggregateFunction(sum, UInt64), updated DateTime64(6) DEFAULT now64(6)) ENGINE = AggregatingMergeTree ORDER BY id";
+    s.create("TABLE", "budgets", budgets).await?;
+    for (member, spent) in [(0, 1), (0, 2), (1, 4)] {
+        s.on_member(
+            member,
+            &format!("INSERT INTO {{db}}.budgets (id, spent) SELECT number, {spent} FROM numbers(10)"),
+        )
+        .await?;
+    }
+    s.replicate_says("budgets --accept RepeatedRows", 0, &["any one value of updated"]).await?;
+    s.everywhere_gives("SELECT count(), sum(spent) FROM {db}.budgets FINAL", "10\t70").await?;
 
     for (table, engine) in [("latest", "ReplacingMergeTree"), ("sessions", "CollapsingMergeTree(sign)")] {
         s.create("TABLE", table, &format!("(id UInt64, sign Int8) ENGINE = {engine} ORDER BY id")).await?;

@@ -1,15 +1,12 @@
 //! Y-21: reads which shard each plain copy belongs to, what the copies share, and what refuses their union.
 
 use super::scene::Scene;
-use crate::admission::preflight::PreflightAsk;
-use crate::driver::ports::Catalog;
 use crate::driver::rebuild::copier::copies;
 use crate::driver::rebuild::failure::refused;
 use crate::driver::rebuild::port::{Question, RebuildPort};
 use crate::driver::rebuild::reader::Reader;
 use crate::driver::rebuild::view::View;
 use crate::observation::rebuild::SnapshotRequest;
-use crate::observation::unread::read_failure;
 use crate::rebuild::method::Method;
 use crate::rebuild::replicate::definition::check_candidate;
 use crate::rebuild::replicate::readers::{Surroundings, logged_warning};
@@ -38,7 +35,7 @@ pub(super) async fn extend(
         return Ok(false);
     }
     copies.add_up(storage);
-    copies.extend(method, scene.request.accepted.contains(&Risk::Deduplication));
+    copies.extend(method);
     Ok(true)
 }
 
@@ -127,12 +124,5 @@ async fn check_surroundings(scene: &Scene<'_, impl RebuildPort>, method: &Method
         snapshot: &port.snapshot(&SnapshotRequest::without_parts(names, others)).await.whole()?,
         configurations: &port.configurations().await?,
     };
-    surroundings.objection().map_or(Ok(()), Err)?;
-    let facts = port.catalog().preflight(&PreflightAsk::of(names, String::new(), None)).await;
-    if let Some(failed) = facts.failures.first() {
-        return Err(read_failure(&failed.endpoint, failed.failure));
-    }
-    let mut readers =
-        facts.members.iter().flat_map(|its| its.definitions.iter().map(move |it| (&its.server_uuid, it)));
-    readers.find_map(|(server, reader)| surroundings.against_reader(server, reader)).map_or(Ok(()), Err)
+    surroundings.objection().map_or(Ok(()), Err)
 }
