@@ -60,7 +60,7 @@ class Bed(Operated):
 
     def _follow_guide(self) -> None:
         path = f"{TOOLS}:{os.environ['PATH']}"
-        env = self.env | {"PUBLISHER_PASSWORD": secrets.token_hex(16), "PATH": path}
+        env = self.env | {"PUBLISHER_PASSWORD": secrets.token_hex(16), "REBUILDER_PASSWORD": secrets.token_hex(16), "PATH": path}
         shell = ("env", "-C", self.kubeconfig.parent, "sh", "-e")
         run(*shell, text=snippet("secrets"), env=env)
         self.change(snippet("keeper-map"), snippet("user"))

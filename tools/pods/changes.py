@@ -148,20 +148,24 @@ def run_command(bed: Bed, *arguments: str) -> str:
     return str(run_program("target/image/publication-operator", *arguments, "--cluster", "platform/analytics", env=bed.env | login))
 
 
+def table_rebuilt(bed: Bed) -> list[str]:
+    """The users of the installer guide can give a table another sorting key"""
+    table = create_table(bed, "sorted")
+    expected = publish(bed, table)
+    said = run_command(bed, "rebuild", f"shop.{table}", "-n", SPACE, "--order-by", "value,id", "--yes", "--timeout", "10m")
+    for server in bed.servers():
+        key = bed.sql(server, f"SELECT sorting_key FROM system.tables WHERE database = 'shop' AND name = '{table}'")
+        check(f"sorting key on {server}", key, "value, id")
+    return [said, check_everywhere(bed, table, expected)]
+
+
 def allow_rebalances(bed: Bed) -> None:
-    """Altinity does not copy SQL users to a new server, so the installation declares both, with what `grants` prints."""
-    password = secrets.token_hex(16)
-    for namespace in (NAMESPACE, "platform"):
-        bed.secret(namespace, "ch-rebuilder", username="rebuilder", password=password)
-    user = [{"op": "add", "path": "/spec/access/0/rebuildUser", "value": {"secretRef": {"name": "ch-rebuilder"}}}]
-    bed.kubectl("-n", "platform", "patch", "pubc", "analytics", "--type=json", "-p", json.dumps(user))
+    """The installation declares both users, so it also gets the statements that `grants` prints."""
     grants: dict[str, list[str]] = {}
     for statement in json.loads(run_command(bed, "grants", "--rebalance", "-o", "json"))["statements"]:
         grant, _, grantee = statement["sql"].rpartition(" TO ")
         grants.setdefault(f"{grantee.strip('`')}/grants/query", []).append(grant)
-    secret = {"valueFrom": {"secretKeyRef": {"name": "ch-rebuilder", "key": "password"}}}
-    users = {"rebuilder/password": secret, "rebuilder/networks/ip": ["::/0"], **grants}
-    bed.change(json.dumps({"spec": {"restart": None, "configuration": {"users": users}}}))
+    bed.change(json.dumps({"spec": {"restart": None, "configuration": {"users": grants}}}))
     bed.wait_reconciled()
 
 
@@ -182,4 +186,4 @@ def shard_filled(bed: Bed) -> list[str]:
     return [said, check_everywhere(bed, table, expected)]
 
 
-CASES = (replica_added, shard_added, volume_lost, replica_removed, servers_restarted, shard_filled)
+CASES = (replica_added, table_rebuilt, shard_added, volume_lost, replica_removed, servers_restarted, shard_filled)

@@ -24,6 +24,7 @@ mod trial;
 mod writers;
 
 use crate::case::{Case, case};
+use crate::commands::cli;
 use crate::shapes::{ONE_SERVER, TWO_BY_TWO};
 use crate::stage::{SOON, SPACE, Stage, expect};
 use publication_e2e::Result;
@@ -119,6 +120,16 @@ const NEW_KEY: &str = "user_id, at";
 /// The fault for a statement of the present database that has this text.
 fn on(s: &Stage, fault: Fault, kind: StatementKind, text: &str) -> Rule {
     Rule::new(fault).kind(kind).containing(&s.database).containing(text)
+}
+
+/// What `repair --revert` says about the table `events`.
+async fn try_to_revert(s: &Stage) -> Result<String> {
+    let line = format!(
+        "repair --cluster platform/analytics --database {} --target events --revert --yes",
+        s.database
+    );
+    let arguments: Vec<_> = line.split(' ').collect();
+    Ok(cli::text(&cli::run(s.env.control_plane.kubeconfig(), &arguments, "").await?))
 }
 
 // proves: Y-2, Y-3, Y-4, Y-5, Y-6

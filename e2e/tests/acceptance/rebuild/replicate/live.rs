@@ -3,7 +3,7 @@
 use super::spec;
 use crate::rebuild::bed::{LONG, OLD, ROWS, SERVER_DOWN};
 use crate::rebuild::kills::{Step, Tables, Victim, at_each_step, kill_at};
-use crate::rebuild::on;
+use crate::rebuild::{on, try_to_revert};
 use crate::stage::{SOON, Stage, expect};
 use publication_e2e::Result;
 use publication_e2e::poll::{Seen, eventually};
@@ -154,18 +154,7 @@ pub async fn only_forwards(s: &mut Stage) -> Result<()> {
     let exchange = s.env.rule(on(s, Fault::HoldRequest, StatementKind::Exchange, ""))?;
     s.rebuild(spec()).await?;
     exchange.reached(1, LONG).await?;
-    let revert = [
-        "repair",
-        "--cluster",
-        "platform/analytics",
-        "--database",
-        &s.database,
-        "--target",
-        "events",
-        "--revert",
-        "--yes",
-    ];
-    let said = super::text(&crate::commands::cli::run(s.env.control_plane.kubeconfig(), &revert, "").await?);
+    let said = try_to_revert(s).await?;
     expect(&said, &said.contains("replicate are only repaired forwards"), &true)?;
     exchange.release();
     s.rebuild_is("outcome", "Succeeded").await?;
