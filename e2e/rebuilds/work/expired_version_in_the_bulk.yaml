@@ -18,7 +18,8 @@ steps:
       ALTER TABLE target MODIFY SETTING max_bytes_to_merge_at_max_space_in_pool = 60000, max_replicated_merges_with_ttl_in_queue = 0;
       INSERT INTO target SELECT 7, 0, now() - INTERVAL 100 DAY;
       OPTIMIZE TABLE target;
-      ALTER TABLE target MODIFY SETTING max_bytes_to_merge_at_max_space_in_pool = 1, max_replicated_merges_with_ttl_in_queue = 1;
+      ALTER TABLE target MODIFY SETTING max_bytes_to_merge_at_max_space_in_pool = 1;
+      ALTER TABLE target RESET SETTING max_replicated_merges_with_ttl_in_queue;
   - rows:
       of: |
         SELECT uniqExact(_part), countIf(id = 7) FROM target
