@@ -136,9 +136,12 @@ async fn told_in_log(s: &mut Stage, name: &str) -> Result<()> {
     expect("lines of the end", &lines(": the publication succeeded"), &1)?;
     let repeats = log.lines().find(|line| line.contains(&of) && line.contains("object.ref"));
     expect("a line that names its object twice", &repeats, &None)?;
-    // C-4: neither credentials nor statements.
-    let never = [s.env.cluster.publisher_password(), "ON CLUSTER `", "INSERT INTO `", "ALTER TABLE `"];
-    let leaked = log.lines().find(|line| never.iter().any(|text| line.contains(text)));
+    let password = log.lines().find(|line| line.contains(s.env.cluster.publisher_password()));
+    expect("a line with the password", &password, &None)?;
+    // The log also has earlier cases, whose warnings may name a statement as their remedy.
+    let mut own = log.lines().filter(|line| line.contains(&of) || line.contains(&s.database));
+    let never = ["ON CLUSTER `", "INSERT INTO `", "ALTER TABLE `"];
+    let leaked = own.find(|line| never.iter().any(|text| line.contains(text)));
     expect("a line that quotes", &leaked, &None)
 }
 
