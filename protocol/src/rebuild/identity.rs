@@ -71,7 +71,7 @@ impl Scan {
                 "a view gives different rows with the same key and version, and the order of their inserts is unknown; use a version that tells them apart, or {accept}"
             ),
             Self::Unchained { values, .. } => format!(
-                "a key's rows on its right shard do not continue those on another, so their order is unknown; note its present state, DELETE the key on all shards, and insert that state with insert_deduplicate = 0{}",
+                "a key's rows on its right shard do not continue those on another, so their order is unknown; note its present state, DELETE the key on all shards, and insert that state with a new insert_deduplication_token{}",
                 if values.is_empty() { String::new() } else { format!(", or {accept} if cancelling rows have other values than their states") }
             ),
             Self::Joined { .. } if pools_rows && mapping.new.family != Family::Replacing => format!(

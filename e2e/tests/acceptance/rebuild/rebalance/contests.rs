@@ -122,12 +122,11 @@ pub async fn remedied(s: &mut Stage) -> Result<()> {
     trial.sql(&insert("insert_deduplicate = 1")).await?;
     let spec = trial.rebalance(&["MixedReads", "RepeatedInserts"]);
     trial.start_with_only(spec.clone()).await?;
-    let setting = "insert_deduplicate = 0";
-    stops_with(&trial.outcome().await?, "Failed", setting)?;
+    stops_with(&trial.outcome().await?, "Failed", "with a new insert_deduplication_token")?;
     trial.cancel().await?;
 
     trial.sql_everywhere("DELETE FROM {table} WHERE id = 3").await?;
-    trial.sql(&insert(setting)).await?;
+    trial.sql(&insert("insert_deduplication_token = 'remedy'")).await?;
     trial.candidate += "er";
     trial.create_beside("__pub_newer", table).await?;
     trial.start_with_only(spec).await?;
