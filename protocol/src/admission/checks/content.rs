@@ -179,6 +179,21 @@ pub(super) struct Group<'a> {
     /// Speaks for the group: all of its members have the same content version.
     pub(super) first: (&'a Member, &'a MemberContent),
     pub(super) others: Vec<&'a Member>,
+    /// Each of the others has its own plain copy of the target, and a rebuild unites those with the first one's (Y-21).
+    pub(super) unites_copies: bool,
+    /// The target's rows without FINAL, on all those copies together.
+    pub(super) target_rows: u64,
+}
+
+impl<'a> Group<'a> {
+    pub(super) fn members(&self) -> impl Iterator<Item = &'a Member> {
+        [self.first.0].into_iter().chain(self.others.iter().copied())
+    }
+
+    /// The members whose targets have different rows.
+    pub(super) fn copies(&self) -> impl Iterator<Item = &'a Member> {
+        self.members().take(if self.unites_copies { usize::MAX } else { 1 })
+    }
 }
 
 /// A complete answer in which each group agrees.
@@ -234,6 +249,8 @@ impl<'a> Content<'a> {
             let (_, content) = found.ok_or_else(|| unread(&subject.inventory.name_of(member)))?;
             (binding, own) =
                 (bind(binding, content, grows).text(&content.other_tables), bind(own, content, grows));
+            let target_rows = content.target.as_ref().map_or(0, |target| target.rows);
+            let is_plain = content.target.as_ref().is_some_and(|it| !it.engine.starts_with("Replicated"));
             let shares = |group: &&mut Group<'_>| group.first.1.keeper_path == content.keeper_path;
             match groups.iter_mut().find(shares).filter(|_| !content.keeper_path.is_empty()) {
                 Some(group) if !grows && group.first.1.content_version() != content.content_version() => {
@@ -242,8 +259,16 @@ impl<'a> Content<'a> {
                     let message = format!("candidate: {one} and {other} do not have the same parts yet");
                     return Err(Rule::R2.waits(ErrorCode::CandidateNotConverged, message));
                 }
-                Some(group) => group.others.push(member),
-                None => groups.push(Group { first: (member, content), others: Vec::new() }),
+                Some(group) => {
+                    group.others.push(member);
+                    group.target_rows += if group.unites_copies { target_rows } else { 0 };
+                }
+                None => groups.push(Group {
+                    first: (member, content),
+                    others: Vec::new(),
+                    unites_copies: grows && is_plain,
+                    target_rows,
+                }),
             }
         }
         let first = groups.first().ok_or_else(|| unread("the cluster"))?.first.1;

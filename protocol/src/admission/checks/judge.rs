@@ -166,7 +166,7 @@ fn found(
 fn change(content: &Content<'_>) -> Change {
     let first = content.first;
     let rows = content.total(|member| member.table.rows.saturating_add(member.kept_rows));
-    let previous = content.total(|member| member.target.as_ref().map_or(0, |target| target.rows));
+    let previous = content.groups.iter().map(|group| group.target_rows).fold(0, u64::saturating_add);
     let old = first.target.as_ref().map(|target| (previous, target.columns.as_slice()));
     Change::of((rows, &first.table.columns), old)
 }

@@ -175,14 +175,13 @@ impl Planned<'_> {
             (Test::NotNull(columns), _) => on_each_group(Scan::Nulls(future, columns.clone())),
             (Test::MaxShrinkPercent(_), Some(target)) => {
                 let live = Scan::Rows(self.source(&self.ask.target, target));
-                [on_each_group(Scan::Rows(future)), on_each_group(live)].concat()
+                let copies = groups.iter().flat_map(Group::copies).map(|member| on(member, &live));
+                on_each_group(Scan::Rows(future)).into_iter().chain(copies).collect()
             }
             (Test::ReplicasAgree, _) => {
                 let stored = first.table.columns.iter().filter(|column| column.is_stored());
                 let scan = Scan::Checksum(table, stored.cloned().collect());
-                let members =
-                    self.replicated().flat_map(|group| [&[group.first.0][..], &group.others].concat());
-                members.map(|member| on(member, &scan)).collect()
+                self.replicated().flat_map(Group::members).map(|member| on(member, &scan)).collect()
             }
             (Test::Sql(text), _) => {
                 let sql = Scan::Sql(text.clone(), table.table.clone(), self.ask.target.clone());
@@ -198,9 +197,15 @@ impl Planned<'_> {
         let first = self.content.first;
         match (&self.check.test, &first.target) {
             (Test::Unique(_) | Test::NotNull(_) | Test::Sql(_), _) => sum(readings, |(_, found)| found),
-            (Test::MaxShrinkPercent(percent), Some(_)) => {
-                let (new, old) = readings.split_at(readings.len() / 2);
-                let (new, old) = (sum(new, |(rows, _)| rows), sum(old, |(rows, _)| rows));
+            (Test::MaxShrinkPercent(percent), Some(target)) => {
+                let mut rows = readings.iter().map(|(rows, _)| *rows);
+                let new = rows.by_ref().take(self.content.groups.len()).fold(0, u64::saturating_add);
+                let of_group = |group: &Group<'_>| {
+                    let copies = rows.by_ref().take(group.copies().count());
+                    // The rows of several copies may merge, so only as many as the largest one has are expected.
+                    copies.fold(0, if target.merges_rows() { u64::max } else { u64::saturating_add })
+                };
+                let old = self.content.groups.iter().map(of_group).fold(0, u64::saturating_add);
                 let lost = old.saturating_sub(new);
                 if u128::from(lost) * 100 > u128::from(old) * u128::from(*percent) { lost } else { 0 }
             }
