@@ -57,6 +57,8 @@ impl Target {
             ));
         }
         let own = Engine::of_table(&self.definition.engine_full, &self.definition.uuid);
+        let mut shape = shape.clone();
+        shape.keep_deduplication_of(&self.definition.shape()?);
         Ok(shape.sql_beside(&own, self.in_replicated_database))
     }
 

@@ -44,6 +44,12 @@ impl Mutation {
         ["UPDATE ", "DELETE "].iter().any(|verb| self.text().starts_with(verb))
     }
 
+    /// Whether it is a DELETE, also one whose condition is unknown. A command that is not text arrives empty.
+    pub(crate) fn may_delete(&self) -> bool {
+        self.command.is_empty()
+            || ["UPDATE _row_exists ", "DELETE "].iter().any(|it| self.text().starts_with(it))
+    }
+
     pub(crate) fn deletes(&self) -> Option<Delete<'_>> {
         let masking = self.text().strip_prefix("UPDATE _row_exists = 0 ");
         let (partition, condition) = masking.or(self.text().strip_prefix("DELETE "))?.split_once("WHERE ")?;

@@ -52,6 +52,8 @@ pub struct Criteria {
     /// FINAL.
     pub(crate) has_only_sums: bool,
     pub(crate) columns_left_out: Vec<String>,
+    /// In a union, rows with the same key and version may differ in these columns, which each server has filled itself (Y-21).
+    pub stamped: Vec<String>,
     /// The comparison can miss a lost row, because that may change only columns that are not compared. Only `system.query_log` then
     /// shows that a part was dropped.
     pub(crate) needs_the_log: bool,
@@ -142,6 +144,7 @@ impl Criteria {
             },
             regroups: is_widened || joins,
             columns_left_out: left_out.iter().map(|it| it.name.clone()).collect(),
+            stamped: Vec::new(),
             needs_the_log,
             content,
         }

@@ -12,7 +12,7 @@ use crate::sql::marks::settings;
 use crate::sql::quoting::literal;
 
 /// The default of `finished_mutations_to_keep`.
-const MUTATIONS_KEPT: usize = 100;
+pub(super) const MUTATIONS_KEPT: usize = 100;
 
 /// What is known about the old and the new table after the same DELETE has run on both.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -21,6 +21,7 @@ pub enum Risk {
     /// Rows that arrive late in the copy are not checked for unintended merges under the new keys, just like rows that arrive after the
     /// switch.
     UncheckedKeys,
-    /// A row that several plain copies of a table have counts once for each of them in the replicated table.
+    /// A row that several plain copies of a table have counts once for each of them in the replicated table, or comes back
+    /// although one of them has deleted it.
     RepeatedRows,
 }

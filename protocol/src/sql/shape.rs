@@ -89,7 +89,7 @@ impl Shape {
     /// Leaves a value that the table has already.
     pub(crate) fn add_setting(&mut self, name: &str, value: &str) {
         let present = self.get("SETTINGS");
-        if !present.contains(&format!("{name} = ")) {
+        if !self.settings().contains_key(name) {
             let comma = if present.is_empty() { "" } else { ", " };
             self.set("SETTINGS", format!("{present}{comma}{name} = {value}"));
         }

@@ -17,7 +17,7 @@ use crate::rebuild::redesign::limits::{
     OWN_CANDIDATE, check_keys, check_origin, check_settings, new_functions,
 };
 use crate::rebuild::redesign::{Redesign, Refusal, invalid, shape_of};
-use crate::rebuild::replicate::definition::{check_copies, replicate};
+use crate::rebuild::replicate::definition::check_copies;
 use crate::record::rebuild::{Creation, Rebuild, Variant};
 use crate::sql::engine::Engine;
 use crate::sql::parse::TableName;
@@ -86,10 +86,12 @@ pub(super) async fn prepare(
             new.add_setting(setting, "1");
         }
     }
-    if request.replicates {
+    new.keep_deduplication_of(&old);
+    if request.replicates && old.is_replicated {
+        new.is_replicated = true;
+    } else if request.replicates {
         let configuration = port.configurations().await?.remove(&server.uuid).ok_or_else(invariant)?;
-        new.is_replicated = old.is_replicated;
-        replicate(&mut new, &configuration.plain_window);
+        new.replicate(&configuration.plain_window);
     }
     let hex = FenceToken::draw(&port.random()).to_string();
     Ok(Creation {

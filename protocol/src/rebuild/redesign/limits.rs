@@ -1,6 +1,7 @@
 //! Limits what a table definition in a TableRebuild may add to the existing table. Its author needs no ClickHouse login, but its
 //! expressions later run with the rights of the inserting clients, or in merges (Y-16).
 
+use super::deduplication::{ASYNC_SECONDS, ASYNC_WINDOW, PLAIN_WINDOW, SECONDS, WINDOW};
 use super::difference::{changed_clauses, own_elements};
 use super::{Field, ONE_CREATE, Redesign, Refusal};
 use crate::observation::rebuild::Table;
@@ -12,9 +13,14 @@ use crate::sql::shape::{Shape, column_clauses, column_name};
 use std::collections::BTreeSet;
 
 /// The table settings that a manifest may change. None of them affects anything outside the table, or removes a row.
-const SETTINGS: [&str; 22] = [
+const SETTINGS: [&str; 24] = [
     LOOSE_DIMENSIONS,
     MERGED_VECTORS,
+    PLAIN_WINDOW,
+    WINDOW,
+    ASYNC_WINDOW,
+    SECONDS,
+    ASYNC_SECONDS,
     "allow_experimental_reverse_key",
     "allow_nullable_key",
     "deduplicate_merge_projection_mode",
@@ -30,10 +36,7 @@ const SETTINGS: [&str; 22] = [
     "min_bytes_for_wide_part",
     "min_compress_block_size",
     "min_rows_for_wide_part",
-    "non_replicated_deduplication_window",
     "ratio_of_defaults_for_sparse_serialization",
-    "replicated_deduplication_window",
-    "replicated_deduplication_window_seconds",
     "ttl_only_drop_parts",
 ];
 /// The functions that a column's default may call although they are not deterministic, in lower case.

@@ -5,6 +5,7 @@
 //! [`Redesign::shape`] splits the printed text into clauses, and the real CREATE is put together from those.
 
 pub mod clue;
+pub mod deduplication;
 pub mod difference;
 pub(crate) mod limits;
 mod target;

@@ -2,6 +2,7 @@
 
 use crate::observation::rebuild::{Both, Server, Table, TableSnapshot};
 use crate::rebuild::copies::Copies;
+use crate::rebuild::redesign::deduplication::{ASYNC_WINDOW, WINDOW};
 use crate::rebuild::redesign::difference::difference;
 use crate::rebuild::redesign::shape_of;
 use crate::sql::parse::TableName;
@@ -13,9 +14,6 @@ use crate::types::rule::Rule;
 
 /// A message has room for this much of a definition or a difference.
 const TEXT_BYTES_MAX: usize = 3_000;
-pub const PLAIN_WINDOW: &str = "non_replicated_deduplication_window";
-const WINDOW: &str = "replicated_deduplication_window";
-const ASYNC_WINDOW: &str = "replicated_deduplication_window_for_async_inserts";
 
 /// Fails unless every server has the target, and either all have a plain copy with one definition or it is replicated already.
 pub(crate) fn check_copies(
@@ -62,21 +60,6 @@ fn creation(table: &Table, shape: &Shape) -> String {
     format!("run there: CREATE TABLE {}.{} {definition}", identifier(database), identifier(table))
 }
 
-/// Makes a plain table's definition a replicated one that drops no more repeated inserts than the plain one did.
-/// `usual_window` is the server's value of `non_replicated_deduplication_window`.
-pub(crate) fn replicate(shape: &mut Shape, usual_window: &str) {
-    if shape.is_replicated {
-        return;
-    }
-    let window = shape.settings().remove(PLAIN_WINDOW).unwrap_or_else(|| usual_window.to_owned());
-    for setting in [WINDOW, ASYNC_WINDOW] {
-        shape.remove_setting(setting);
-        let settings = [shape.key("SETTINGS"), vec![format!("{setting} = {window}")]].concat();
-        shape.set("SETTINGS", settings.join(", "));
-    }
-    shape.is_replicated = true;
-}
-
 /// Fails unless the candidate is the target with replication, and its replicas are exactly those of each shard.
 pub(crate) fn check_candidate(pairs: &[(&Server, Both<&Table>)], copies: &Copies) -> Result<(), Finding> {
     let refused =
@@ -120,21 +103,4 @@ pub(crate) fn check_candidate(pairs: &[(&Server, Both<&Table>)], copies: &Copies
         }
     }
     Ok(())
-}
-
-/// Says what becomes of repeated inserts, if the rebuild makes the table replicated.
-pub(crate) fn deduplication_warning(tables: Both<&Table>) -> Option<String> {
-    if tables.old.keeper_path.is_some() || tables.new.keeper_path.is_none() {
-        return None;
-    }
-    let window = Shape::parse(&tables.new.create_query)?.settings().remove(WINDOW);
-    Some(if window.as_deref() == Some("0") {
-        format!(
-            "as before, a repeated insert is stored again; to have it dropped, run after the switch: ALTER TABLE … RESET SETTING {WINDOW}, {ASYNC_WINDOW}"
-        )
-    } else {
-        format!(
-            "the replicated table drops an insert that equals a recent one; to keep such rows, give it SETTINGS {WINDOW} = 0"
-        )
-    })
 }

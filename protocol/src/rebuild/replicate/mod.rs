@@ -1,17 +1,23 @@
 //! Checks and plans a rebuild that gives each shard one replicated table with the rows of all its plain copies (Y-21).
 //!
-//! `definition` judges the tables, `readers` what depends on the copies being separate, and `shared` the rows that several have.
+//! `definition` judges the tables, `readers` what depends on the copies being separate, `shared` the rows that several have,
+//! and `deleted` those that only some have lost.
 
 pub mod definition;
+pub(crate) mod deleted;
 pub mod readers;
 pub mod shared;
 mod stamps;
 
+use super::column::Column;
 use super::copies::Copies;
+use super::expression::bare;
 use super::method::Method;
-use super::side::Family;
+use super::side::{Family, Side};
 use super::storage::Storage;
+use crate::observation::rebuild::TableSnapshot;
 use crate::record::rebuild::Variant;
+use crate::sql::quoting::identifier;
 use crate::types::identity::ServerUuid;
 use std::collections::BTreeMap;
 
@@ -35,10 +41,21 @@ impl Copies {
     }
 
     /// Turns `method` into a union of these copies. It does not depend on which copies have rows, because that can change.
-    pub(crate) fn extend(self, method: &mut Method) {
-        if !needs_an_order(method) {
+    pub(crate) fn extend(self, method: &mut Method, snapshot: &TableSnapshot) {
+        let table = &method.mapping.new;
+        if table.version().is_some() {
+            let stamped = stamps::stamped(snapshot.servers.iter().flat_map(|it| &it.tables));
+            let decides = |name: &String| table.arguments.iter().any(|it| bare(it).as_ref() == Some(name));
+            let names = values(table).map(|it| it.name.clone());
+            method.criteria.stamped = names.filter(|it| stamped.contains(it) && !decides(it)).collect();
+            method.criteria.columns_left_out.extend(method.criteria.stamped.clone());
+        }
+        if !keeps_the_last(table) {
             // The copies were meant to be one table, so the engine merges their rows as it does those of one copy.
             method.pool_keys(true);
+        } else if !needs_an_order(table) {
+            // Rows with the same key are equal, so no scan is needed.
+            method.criteria.regroups = true;
         }
         method.warnings.extend(method.mapping.new.arbitrary_columns().map(|names| {
             format!("for a key that several copies have, merges keep any one value of {}", names.join(", "))
@@ -49,8 +66,18 @@ impl Copies {
     }
 }
 
-/// Whether the order of the inserts decides what merges keep. No order is known between the rows of two servers.
-fn needs_an_order(method: &Method) -> bool {
-    let table = &method.mapping.new;
+/// Whether merges choose among the rows of a key by the order of their inserts. No order is known between the rows of two servers.
+fn keeps_the_last(table: &Side) -> bool {
     table.family == Family::Collapsing || (table.family == Family::Replacing && table.version().is_none())
+}
+
+/// Whether that order can change a result.
+fn needs_an_order(table: &Side) -> bool {
+    keeps_the_last(table) && (table.family == Family::Collapsing || values(table).next().is_some())
+}
+
+/// Gives the columns in which two rows with the same keys can differ.
+fn values(table: &Side) -> impl Iterator<Item = &Column> {
+    let (columns, identity) = (table.stored_columns().into_iter(), table.identity());
+    columns.filter(move |it| !table.follows_from(&identifier(&it.name), &identity))
 }

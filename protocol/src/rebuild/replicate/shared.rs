@@ -8,6 +8,7 @@ use crate::rebuild::criteria::{Aggregate, Content};
 use crate::rebuild::expression::names;
 use crate::rebuild::method::Method;
 use crate::rebuild::side::Family;
+use crate::sql::data_type::Type;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
@@ -30,12 +31,16 @@ pub struct Probe {
     /// By these elements of the sorting key, the primary index finds the sample's rows on another copy.
     pub key: Vec<String>,
     pub sameness: Sameness,
+    /// The dates that the clock fills. Two servers give one insert the same date, so rows of other days do not make the copies equal.
+    pub days: Vec<Column>,
 }
 
 /// What two copies must agree in to share a row.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Sameness {
     Columns(Vec<Column>),
+    /// One row replaces the other if they agree in this sorting key.
+    Key(Vec<String>),
     /// Each copy may have merged other rows, so the sums of each key are compared.
     Totals {
         identity: Vec<String>,
@@ -49,7 +54,7 @@ pub(crate) struct Overlap {
     pub(crate) sampled: u64,
     /// So many of those rows are on another copy of the shard too.
     pub(crate) shared: u64,
-    /// So many are there equally often. Rows that agree only by chance seldom are.
+    /// So many are there equally often, and on the same days. Rows that agree only by chance seldom are.
     pub(crate) mirrored: u64,
 }
 
@@ -65,24 +70,40 @@ impl Probe {
                 .cloned()
                 .collect()
         };
+        // Rows of another day are other totals, even if the clock has given the day. Their union needs `RepeatedRows` in any case.
+        let has_totals = matches!(method.criteria.content, Content::Aggregates(_));
+        let key = if has_totals { table.ascending_key().to_vec() } else { unstamped(table.ascending_key()) };
+        let replaces =
+            table.family == Family::Replacing && unstamped(&table.sorting_key) == table.sorting_key;
         let sameness = match &method.criteria.content {
             Content::Aggregates(all) => Sameness::Totals {
-                identity: unstamped(&table.identity()),
+                identity: table.identity(),
                 sums: all
                     .iter()
                     .filter(|it| it.adds_up && !stamped.contains(&it.column.name))
                     .cloned()
                     .collect(),
             },
+            _ if replaces => Sameness::Key(table.sorting_key.clone()),
             _ => {
                 let columns = table.stored_columns().into_iter().filter(|it| !stamped.contains(&it.name));
                 Sameness::Columns(columns.filter(|it| it.has_stable_value()).cloned().collect())
             }
         };
+        let is_day = |it: &&Column| {
+            stamped.contains(&it.name)
+                && matches!(Type::parse(&it.data_type).name.as_str(), "Date" | "Date32")
+        };
         Self {
+            days: table
+                .stored_columns()
+                .into_iter()
+                .filter(|it| !has_totals && is_day(it))
+                .cloned()
+                .collect(),
             stride: (method.copies.all.iter().map(|it| it.rows).sum::<u64>() / RUNS).max(1),
             // IN does not find a key that has a NULL.
-            key: if method.has_nullable_key() { Vec::new() } else { unstamped(table.ascending_key()) },
+            key: if method.has_nullable_key() { Vec::new() } else { key },
             sameness,
         }
     }
@@ -102,7 +123,7 @@ pub(crate) fn line(server: &str, rows: u64, overlap: Option<&Overlap>) -> String
 
 /// Fails if the engine would merge the rows of several copies by an order that nobody knows.
 pub(crate) fn check_order(method: &Method) -> Result<(), Finding> {
-    if method.copies.rivals().is_empty() || !needs_an_order(method) {
+    if method.copies.rivals().is_empty() || !needs_an_order(&method.mapping.old) {
         return Ok(());
     }
     let engine = method.mapping.old.family;
@@ -126,10 +147,8 @@ pub(crate) fn check_overlaps(
     let total = |copies: &[Copy], count: fn(&Overlap) -> u64| -> u64 {
         copies.iter().filter_map(|it| overlaps.get(&it.server)).map(count).sum()
     };
-    if family == Family::Replacing {
-        return Ok(());
-    }
-    for shard in method.copies.by_shard().filter(|_| probe.shows_harm()) {
+    // In a ReplacingMergeTree, equal rows merge unless each server has given them a key of its own, which the sample does not show.
+    for shard in method.copies.by_shard().filter(|_| probe.shows_harm() && family != Family::Replacing) {
         let (sampled, mirrored) = (total(shard, |it| it.sampled), total(shard, |it| it.mirrored));
         if mirrored > 0 && 100 * mirrored >= EQUAL_PERCENT * sampled {
             let why = format!(
@@ -146,17 +165,26 @@ pub(crate) fn check_overlaps(
             "the copies' totals will be added up, and merges hide whether they have counted the same rows; if each row was inserted on one replica only, add RepeatedRows to spec.accept",
         )
         .remedied("If the source of a materialized view still has the history, a backfill afterwards computes the totals anew.")),
+        Sameness::Columns(_) if shared > 0 && family == Family::Replacing => Err(refused(&format!(
+            "{shared} of {sampled} sampled rows are on another copy too, and will not merge if each server has filled their key itself; if their keys are equal, or both may stay, add RepeatedRows to spec.accept"
+        ))
+        .remedied(KEEP_ONE)),
         Sameness::Columns(_) if shared > 0 => Err(refused(&format!(
             "{shared} of {sampled} sampled rows are on another copy too, and the new table would have them once for each; if that is meant, add RepeatedRows to spec.accept"
         ))
         .remedied(KEEP_ONE)),
-        Sameness::Columns(_) => Ok(()),
+        Sameness::Columns(_) | Sameness::Key(_) => Ok(()),
     }
 }
 
 /// Names the columns that the sample leaves out, because the reader may wonder why rows count as equal.
 pub(crate) fn left_out_warning(method: &Method, probe: &Probe) -> Option<String> {
-    let Sameness::Columns(compared) = &probe.sameness else { return None };
+    let Sameness::Columns(compared) = &probe.sameness else {
+        let names = method.criteria.stamped.join(", ");
+        return (!names.is_empty()).then(|| {
+            format!("of rows with the same key and version, any one stays if they differ only in these columns, which each server fills itself: {names}")
+        });
+    };
     let stored = method.mapping.old.stored_columns().into_iter();
     let names = BTreeSet::from_iter(stored.filter(|it| !compared.contains(it)).map(|it| it.name.as_str()));
     (!names.is_empty()).then(|| {

@@ -5,7 +5,7 @@ use super::hashes::{key_values, of_columns};
 use crate::clickhouse::sql::preflight::uses_tables;
 use crate::clickhouse::sql::{Inner, OWN_DATABASES, literal, literals};
 use publication_protocol::rebuild::method::Method;
-use publication_protocol::rebuild::replicate::definition::PLAIN_WINDOW;
+use publication_protocol::rebuild::redesign::deduplication::PLAIN_WINDOW;
 use publication_protocol::rebuild::replicate::shared::{Probe, RUN_ROWS, Sameness};
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::identifier;
@@ -55,7 +55,7 @@ pub(in crate::clickhouse) fn plain_tables() -> Inner {
 }
 
 /// The answer to `Question::Shared`. The sample only chooses what to look for, so it may have deleted rows.
-pub(super) fn shared(method: &Method, Probe { stride, key, sameness, .. }: &Probe) -> String {
+pub(super) fn shared(method: &Method, Probe { stride, key, sameness, days, .. }: &Probe) -> String {
     let copies = on_every_replica(method, &method.mapping.old.name);
     let settings = if method.skips_deleted_rows { WITH_DELETED_ROWS } else { "" };
     let is_sampled = |value: &str| {
@@ -68,6 +68,9 @@ pub(super) fn shared(method: &Method, Probe { stride, key, sameness, .. }: &Prob
             ("materialize(0)".to_owned(), "0".to_owned(), "count()")
         }
         Sameness::Columns(columns) => (of_columns(columns), "0".to_owned(), "count()"),
+        Sameness::Key(elements) => {
+            (format!("cityHash64({})", key_values(method, elements)), "0".to_owned(), "count()")
+        }
         Sameness::Totals { identity, sums } => {
             let each = sums.iter().map(|it| {
                 // The last digits of a sum of floats depend on the order of its merges.
@@ -82,14 +85,15 @@ pub(super) fn shared(method: &Method, Probe { stride, key, sameness, .. }: &Prob
             (format!("cityHash64({})", key_values(method, identity)), totals, "toUInt64(1)")
         }
     };
+    let days = if days.is_empty() { "0".to_owned() } else { format!("sum({})", of_columns(days)) };
     let by_index = if key.is_empty() { "1".to_owned() } else { is_sampled(&key.join(", ")) };
     let of_each_copy = format!(
-        "SELECT _shard_num AS __copy, {row} AS __row, {totals} AS __totals, {count} AS __count FROM {copies} WHERE {by_index} AND {} GROUP BY __copy, __row",
+        "SELECT _shard_num AS __copy, {row} AS __row, {totals} AS __totals, ({count}, {days}) AS __count FROM {copies} WHERE {by_index} AND {} GROUP BY __copy, __row",
         is_sampled(&row)
     );
     format!(
         "SELECT CAST(multiIf(countEqual(__counts, __own) > 1, 'mirrored', length(__counts) > 1, 'shared', 'own'), 'String') AS __partition, \
-         sum(__own) AS __rows, toUInt64(__on) AS __hash \
+         sum(__own.1) AS __rows, toUInt64(__on) AS __hash \
          FROM (SELECT groupArray(__copy) AS __copies, groupArray(__count) AS __counts FROM ({of_each_copy}) GROUP BY __row, __totals, {}) \
          ARRAY JOIN __copies AS __on, __counts AS __own GROUP BY __partition, __hash",
         shard_of(method, "__copy")

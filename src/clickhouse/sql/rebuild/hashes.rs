@@ -19,6 +19,13 @@ pub(super) fn new_hash(method: &Method) -> String {
     hash(proved(method).map(|it| (&it.column, identifier(&it.column.name))), method.criteria.hashes_items)
 }
 
+/// Hashes only the columns in which two rows must agree to count as the same. The proof of a chunk covers the others too.
+pub(super) fn compared_hash(method: &Method, of_candidate: bool) -> String {
+    let compared = proved(method).filter(|it| !method.criteria.stamped.contains(&it.column.name));
+    let value = |it: &Inserted| if of_candidate { identifier(&it.column.name) } else { it.value() };
+    hash(compared.map(|it| (&it.column, value(it))), method.criteria.hashes_items)
+}
+
 /// Selects the name and the checksum of each proved column of these rows.
 pub(super) fn by_column(method: &Method, value: fn(&Inserted) -> String, rows: &str) -> String {
     let each = proved(method).filter(|it| it.column.has_stable_value()).map(|it| {

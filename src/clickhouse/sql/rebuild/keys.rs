@@ -2,7 +2,7 @@
 
 use super::blocks::{FIRST_BLOCK, WITH_DELETED_ROWS, partitions, place, rows_of, unscanned_rows, within};
 use super::copies::and_real_shard;
-use super::hashes::{new_hash, of_columns, old_hash};
+use super::hashes::{compared_hash, new_hash, of_columns, old_hash};
 use super::ranges::in_range;
 use super::rows::FOUND;
 use super::shards::{arrives_last, belongs_to, end_of_partition, everywhere};
@@ -91,7 +91,7 @@ pub(super) fn faults(
         Scan::Joined { identity } => faulty(&rows.of_target(ends, identity, "0"), "count()", "count() > 1"),
         Scan::Tied { identity, version } => {
             let rank = arrives_last(method).map_or(version.clone(), |last| format!("({version}, {last})"));
-            let value = format!("({rank}, {place}, {})", old_hash(method));
+            let value = format!("({rank}, {place}, {})", compared_hash(method, false));
             faulty(&rows.of_target(ends, identity, &value), "max(__value)", &is_tied("__variant"))
         }
         Scan::Overflows { identity, sums } => {

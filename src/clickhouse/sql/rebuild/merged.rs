@@ -7,7 +7,7 @@ use super::blocks::{FIRST_BLOCK, LAST_BLOCK, WITH_DELETED_ROWS, is_visible_with_
 use super::copies::and_real_shard;
 use super::expiry::has_expired;
 use super::filter::{is_compared, prewhere};
-use super::hashes::{bits, key_values, new_hash, old_hash};
+use super::hashes::{bits, compared_hash, key_values};
 use super::ranges::{in_partitions, in_range};
 use super::shards::{arrives_last, belongs_to, everywhere, watermark};
 use super::sums::{OldPartition, finalized, readings, stored_rows};
@@ -147,7 +147,7 @@ impl Rows<'_> {
     }
 
     fn row_hash(&self) -> String {
-        if self.of_candidate { new_hash(self.method) } else { old_hash(self.method) }
+        compared_hash(self.method, self.of_candidate)
     }
 
     /// A hash of the row's identity. A row of the candidate that is on the wrong shard gets another.

@@ -2,7 +2,7 @@
 
 mod advice;
 mod choices;
-mod command;
+pub mod command;
 mod refusals;
 mod repeated;
 

@@ -101,7 +101,7 @@ impl Scenario {
             }
             Variant::Replicate => {
                 spec["replicate"] = json!({});
-                accept.extend(old.engine.sums().then_some("RepeatedRows"));
+                accept.extend((old.engine.sums() || old.engine.replaces()).then_some("RepeatedRows"));
             }
         }
         if let Some(filter) = &self.filter {

@@ -1,9 +1,11 @@
 //! Y-21: plain copies become one replicated table. `maintenance/` also plays this under an administrator's statements.
 
 mod command;
+mod deduplication;
 mod live;
 mod refusals;
 mod shared;
+mod united;
 
 use super::kills::{EVERY_STEP, SECOND_SERVER, Step, Victim};
 use crate::case::{Case, case};
@@ -42,6 +44,13 @@ pub const CASES: &[Case] = &[
     case("replicate_keys_that_copies_share", 2, |s| Box::pin(shared::merged_rows(s))),
     case("replicate_keys_that_shards_share", UNEVEN, |s| Box::pin(shared::on_other_shards(s))),
     case("replicate_a_server_that_becomes_a_cluster", 2, |s| Box::pin(shared::with_an_empty_copy(s))),
+    case("replicate_rows_deleted_since_a_backup", 2, |s| Box::pin(united::deleted_rows(s))),
+    case("replicate_rows_that_are_all_key", 2, |s| Box::pin(united::only_keys(s))),
+    case("replicate_rows_with_a_time_of_arrival", 2, |s| Box::pin(united::stamped_versions(s))),
+    case("replicate_rows_of_different_days", 2, |s| Box::pin(united::stamped_days(s))),
+    case("replicate_rows_of_all_copies_count_as_live", 2, |s| Box::pin(united::shrinking(s))),
+    case("replicate_rows_repeat_after_a_migration", 2, |s| Box::pin(deduplication::after_a_migration(s))),
+    case("replicate_rows_are_dropped_by_the_same_window", 2, |s| Box::pin(deduplication::with_a_window(s))),
     case("replicate_refuses_unequal_tables", 2, |s| Box::pin(refusals::of_tables(s))),
     case("replicate_refuses_what_needs_separate_copies", 2, |s| Box::pin(refusals::of_dependents(s))),
     case("replicate_refuses_one_path_for_all_shards", TWO_BY_ONE, |s| Box::pin(refusals::of_paths(s))),

@@ -17,7 +17,7 @@ fn logged(table: &str, month: u32, first: u64, rows: u64) -> String {
 }
 
 impl Stage {
-    async fn on_both(&self, statement: &str) -> Result<()> {
+    pub(super) async fn on_both(&self, statement: &str) -> Result<()> {
         self.on_member(0, statement).await?;
         self.on_member(1, statement).await.map(drop)
     }
@@ -98,7 +98,7 @@ pub async fn merged_rows(s: &mut Stage) -> Result<()> {
         said.split("This lists the keys: ").nth(1).and_then(|it| it.rsplit_once(" (ROW_COUNT")).unwrap().0;
     expect(listing, &s.on_first(listing).await?.starts_with("(3)"), &true)?;
     s.on_member(0, "DELETE FROM {db}.profiles WHERE note = 'one'").await?;
-    s.replicate_says("profiles", 0, &[]).await?;
+    s.replicate_says("profiles --accept RepeatedRows", 0, &[]).await?;
     let notes = "SELECT count(), groupArrayIf(note, id IN (1, 2, 3)) FROM (SELECT * FROM {db}.profiles FINAL ORDER BY id)";
     s.everywhere_gives(notes, "100\t['newest','newest','another']").await?;
 

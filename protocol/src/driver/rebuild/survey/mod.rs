@@ -34,7 +34,7 @@ use crate::rebuild::backfill::all_at_once;
 use crate::rebuild::chunk::Size;
 use crate::rebuild::memory::Writing;
 use crate::rebuild::method::Method;
-use crate::rebuild::replicate::definition::deduplication_warning;
+use crate::rebuild::redesign::deduplication;
 use crate::rebuild::sources;
 use crate::rebuild::sources::Source;
 use crate::rebuild::storage::Storage;
@@ -229,7 +229,7 @@ pub(super) async fn survey(
     view.warnings.extend(
         method.warnings.iter().cloned().chain(of_distributed).chain(too_large_to_drop).chain(of_threads),
     );
-    view.warnings.extend(deduplication_warning(first.tables));
+    view.warnings.extend(deduplication::warning(first.tables));
     if variant == Variant::Union {
         refusals.extend(union.check(&scene, &method, view).await.err());
     }

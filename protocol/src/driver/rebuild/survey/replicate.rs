@@ -9,9 +9,11 @@ use crate::driver::rebuild::view::View;
 use crate::observation::rebuild::SnapshotRequest;
 use crate::rebuild::method::Method;
 use crate::rebuild::replicate::definition::check_candidate;
+use crate::rebuild::replicate::deleted;
 use crate::rebuild::replicate::readers::{Surroundings, logged_warning};
 use crate::rebuild::replicate::shared::{self, Overlap, Probe};
 use crate::rebuild::risk::Risk;
+use crate::rebuild::side::Family;
 use crate::rebuild::storage::Storage;
 use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
@@ -35,7 +37,7 @@ pub(super) async fn extend(
         return Ok(false);
     }
     copies.add_up(storage);
-    copies.extend(method);
+    copies.extend(method, &scene.snapshot);
     Ok(true)
 }
 
@@ -78,7 +80,32 @@ impl Union {
         }
         view.warnings.extend(shared::left_out_warning(method, &probe));
         let accepts_repeats = scene.request.accepted.contains(&Risk::RepeatedRows);
+        if method.mapping.old.family == Family::Replacing {
+            view.warnings.push(deleted::WARNING.to_owned());
+            if !accepts_repeats {
+                self.check_deletes(scene, method).await?;
+            }
+        }
         shared::check_overlaps(method, &probe, &self.overlaps, accepts_repeats)
+    }
+
+    /// Fails if a copy has had a DELETE, and shares keys with another that may still have the deleted rows.
+    async fn check_deletes(
+        &self,
+        scene: &Scene<'_, impl RebuildPort>,
+        method: &Method,
+    ) -> Result<(), Finding> {
+        for pair in scene.pairs()? {
+            let (server, copy) = (pair.server, pair.tables.old);
+            let shares_keys = |(other, overlap): (&ServerUuid, &Overlap)| {
+                overlap.shared > 0 && method.copies.are_in_one_shard(&server.uuid, other)
+            };
+            if self.overlaps.iter().any(shares_keys) {
+                let finished = scene.port.finished_mutations(&server.uuid, &copy.name).await?;
+                deleted::check(&server.label, &method.mapping.old, &copy.parts, &finished)?;
+            }
+        }
+        Ok(())
     }
 
     async fn sample(
