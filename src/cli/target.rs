@@ -2,9 +2,11 @@
 
 use super::failure::Stop;
 use crate::api::{
-    ClusterPublication, ClusterPublicationStatus, ClusterRef, ExtendedPublication, Outcome, TableRebuild,
+    ClusterPublication, ClusterPublicationStatus, ClusterRef, ExtendedPublication, Outcome, Phase,
+    TableRebuild,
 };
 use crate::planner::screen::is_partial;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -165,7 +167,8 @@ pub(super) fn newest(objects: &[ExtendedPublication]) -> Option<&ExtendedPublica
 
 pub(super) type Published<'a> = (&'a ExtendedPublication, &'a ClusterPublicationStatus);
 
-/// The objects that have published, oldest first. Versions of the record give the order within one control table.
+/// The objects that have published under the present control table, oldest first. Versions of the record start again when that
+/// table is restored, so they only order the publications of one second (C-15).
 pub(super) fn published(objects: &[ExtendedPublication]) -> Vec<Published<'_>> {
     let mut all: Vec<_> =
         objects.iter().filter_map(|object| Some((object, object.status.as_ref()?))).collect();
@@ -175,8 +178,38 @@ pub(super) fn published(objects: &[ExtendedPublication]) -> Vec<Published<'_>> {
     let newest = all.iter().max_by_key(|(_, status)| status.completion_time.clone());
     let root = newest.and_then(|(_, status)| status.facade_root.clone());
     all.retain(|(_, status)| status.facade_root == root);
-    all.sort_by_key(|(_, status)| status.authority_version);
+    let unsorted = all.clone();
+    all.sort_by_cached_key(|(_, status)| (place_in_time(status, &unsorted), status.authority_version));
+    // If the operator's clock was set back, the retained tables still show which publication is the last.
+    for _ in 0..all.len() {
+        let follows_the_last = |it: &Published<'_>| all.last().is_some_and(|last| inherits(it.1, last.1));
+        let Some(at) = all.iter().position(follows_the_last) else { break };
+        all[at..].rotate_left(1);
+    }
     all
+}
+
+/// A time at which this publication was the table's last.
+fn time_as_last(status: &ClusterPublicationStatus) -> Option<&Time> {
+    let ended = status.completion_time.as_ref().filter(|_| status.is_in(Phase::Completed));
+    status.dispatch_time.as_ref().or(ended)
+}
+
+/// An object that was created again after later publications has no such time. It follows those with a lower version that
+/// were published before it ended.
+fn place_in_time<'a>(status: &'a ClusterPublicationStatus, all: &[Published<'a>]) -> Option<&'a Time> {
+    time_as_last(status).or_else(|| {
+        let lower = all.iter().filter(|(_, other)| other.authority_version < status.authority_version);
+        let had_passed = |time: &&Time| status.completion_time.as_ref().is_none_or(|ended| *time <= ended);
+        lower.filter_map(|(_, other)| time_as_last(other)).filter(had_passed).max()
+    })
+}
+
+/// Whether `later` found the table that `earlier` had retained. An object without a dispatch shows the list of a later time.
+fn inherits(later: &ClusterPublicationStatus, earlier: &ClusterPublicationStatus) -> bool {
+    later.dispatch_time.is_some()
+        && later.operation_id != earlier.operation_id
+        && later.retained.iter().any(|kept| Some(&kept.operation_id) == earlier.operation_id.as_ref())
 }
 
 /// The rows of the whole table after the last of these publications, if they were counted.
@@ -244,6 +277,33 @@ pub(super) mod tests {
     pub(in crate::cli) fn rollback(n: u32, undone: u32, table: u32) -> ExtendedPublication {
         let spec = json!({"restore": {"operationId": id(undone)}, "rows": {"min": 0}});
         object(n, &spec, &json!({"desired": {"uuid": format!("uuid-{table}"), "digest": ""}}))
+    }
+
+    // proves: C-15
+    #[test]
+    fn neither_restarted_versions_nor_a_wrong_clock_change_the_order() {
+        let order = |statuses: [Value; 3]| {
+            let objects = Vec::from_iter((1..).zip(&statuses).map(|(n, it)| object(n, &Value::Null, it)));
+            Vec::from_iter(published(&objects).iter().map(|(object, _)| object.name_any())).join(" ")
+        };
+        let version = |version: u32| json!({"authorityVersion": version});
+        let recreated = |version: u32, phase: Option<&str>| json!({"authorityVersion": version, "dispatchTime": null, "completionTime": at(9), "phase": phase});
+        let same_second = |version: u32| json!({"authorityVersion": version, "dispatchTime": at(1)});
+        let kept =
+            json!([{"operationId": id(2), "table": "t__retired_2", "uuid": "uuid-1", "until": at(23)}]);
+        for statuses in [
+            [version(3), version(7), version(4)],
+            [version(3), version(7), recreated(4, Some("Completed"))],
+            [version(3), recreated(7, None), version(11)],
+            [
+                version(3),
+                version(7),
+                json!({"authorityVersion": 11, "dispatchTime": at(0), "retained": kept}),
+            ],
+        ] {
+            assert_eq!(order(statuses.clone()), "t-1 t-2 t-3", "{statuses:?}");
+        }
+        assert_eq!(order([same_second(11), same_second(7), same_second(3)]), "t-3 t-2 t-1");
     }
 
     #[test]

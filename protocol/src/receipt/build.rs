@@ -86,6 +86,14 @@ pub fn of_extended(
     } = scene;
     let account = account(&slot.record);
     let earlier = earlier.filter(|earlier| earlier.account.operation == account.operation);
+    // An operation's end is its last state, also if a restore has given it a lower version (C-15).
+    let has_ended = |phase| matches!(phase, Phase::Completed | Phase::Abandoned);
+    let ends_after_a_restore = |earlier: &&ExtendedDocument| {
+        earlier.record_version >= slot.version
+            && has_ended(account.phase)
+            && !has_ended(earlier.account.phase)
+    };
+    let earlier = earlier.filter(|earlier| !ends_after_a_restore(earlier));
     if let Some(newer) = earlier.filter(|earlier| earlier.record_version > slot.version) {
         return newer.clone();
     }

@@ -52,17 +52,25 @@ fn own(document: &Document, slot: &Slot, extension: &Extension, live: &mut Live)
             slot.version
         );
         live.drifted.push(Flaw::new("RecordMovedOn", message));
-    } else if slot.version < told || account(&slot.record).digest_with(extension) != document.account_digest {
+    } else if account(&slot.record).digest_with(extension) != document.account_digest {
         let message = format!("version {} of the Keeper record does not match the receipt", slot.version);
         live.contradicted.push(Flaw::new("RecordDiffers", message));
+    } else if slot.version < told {
+        live.drifted.push(restored());
     }
+}
+
+/// Versions start again when the control table is restored from a backup (C-15).
+fn restored() -> Flaw {
+    let message = "the Keeper record confirms the receipt, except that its version is lower, as after a restore of the control table";
+    Flaw::new("RecordRestored", message)
 }
 
 /// Another operation holds the slot: its record lists the last ones.
 fn listed(document: &Document, slot: &Slot, live: &mut Live) {
     let recent = &slot.record.payload.recent;
     let operation = document.account.operation;
-    let Some(own) = recent.iter().rev().find(|r| r.operation == operation) else {
+    let Some(at) = recent.iter().rposition(|r| r.operation == operation) else {
         let message = "another operation holds the Keeper record, and its history does not list this one";
         let flaw = Flaw::new("NotListed", message);
         // A full list may have lost it.
@@ -70,15 +78,17 @@ fn listed(document: &Document, slot: &Slot, live: &mut Live) {
         if full { &mut live.drifted } else { &mut live.contradicted }.push(flaw);
         return;
     };
+    let own = &recent[at];
     if own.final_version > document.record_version {
         let message = format!("the operation ended at version {}, after this receipt", own.final_version);
         live.drifted.push(Flaw::new("RecordMovedOn", message));
     } else if !is_of(document, own) {
         let message = "the Keeper record's history of this operation does not match the receipt";
         live.contradicted.push(Flaw::new("RecordDiffers", message));
+    } else if own.final_version < document.record_version {
+        live.drifted.push(restored());
     }
-    let later =
-        recent.iter().rev().find(|r| r.ending == Ending::Completed && r.final_version > own.final_version);
+    let later = recent[at + 1..].iter().rfind(|r| r.ending == Ending::Completed);
     let ended = slot.record.phase == Phase::Completed && !slot.record.is_move();
     if let Some(operation) = if ended { Some(slot.record.operation) } else { later.map(|r| r.operation) } {
         let message = format!("operation {} has published to this target since", operation.short());
@@ -95,7 +105,6 @@ fn is_of(document: &Document, recent: &Recent) -> bool {
     };
     account.phase.is_final()
         && recent.ending == ending
-        && recent.final_version == document.record_version
         && recent.desired == account.desired.digest()
         && recent.candidate
             == *account.dispatches.first().map_or(&account.names.candidate, |first| &first.from)

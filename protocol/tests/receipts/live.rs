@@ -35,7 +35,8 @@ fn a_record_that_moved_on_is_told_from_an_older_one() {
     let document = receipt_of(completed.clone(), 7);
     assert_eq!(found(&document, &slot(completed.clone(), 7)), ["", ""]);
     assert_eq!(found(&document, &slot(completed.clone(), 8)), ["", "RecordMovedOn"]);
-    assert_eq!(found(&document, &slot(completed, 6)), ["RecordDiffers", ""]);
+    assert_eq!(found(&document, &slot(completed, 0)), ["", "RecordRestored"]);
+    assert_eq!(found(&document, &slot(record_in(Phase::InProgress, 2), 6)), ["RecordDiffers", ""]);
 }
 
 // proves: H-2, C-8
@@ -61,6 +62,11 @@ fn only_a_later_publication_supersedes() {
     assert_eq!(found(&completed, &holder(&[(Phase::Completed, "before", 3), own])), ["", ""]);
     assert_eq!(found(&completed, &holder(&[own, (Phase::Abandoned, "after", 12)])), ["", ""]);
     assert_eq!(found(&completed, &holder(&[own, (Phase::Completed, "after", 12)])), ["", "Superseded"]);
+    assert_eq!(
+        found(&completed, &holder(&[own, (Phase::Completed, "after a restore", 4)])),
+        ["", "Superseded"]
+    );
+    assert_eq!(found(&completed, &holder(&[(Phase::Completed, "", 0)])), ["", "RecordRestored"]);
     let abandoned = receipt_of(record_in(Phase::Abandoned, 2), 7);
     assert_eq!(found(&abandoned, &holder(&[(Phase::Abandoned, "", 7)])), ["", ""]);
     assert_eq!(found(&abandoned, &holder(&[(Phase::Released, "", 7)])), ["RecordDiffers", ""]);

@@ -7,10 +7,11 @@ use crate::cli::clusters;
 use crate::cli::failure::Stop;
 use crate::cli::inspect::{At, Cluster, Found, find};
 use crate::cli::output::note;
-use crate::cli::target::{Table, Wanted, qualified};
+use crate::cli::target::{Table, Wanted, qualified, uuid};
 use crate::cluster_access::retention::retained;
 use crate::environment::kube_now;
 use publication_protocol::record::Ending;
+use publication_protocol::types::phase::Phase;
 
 pub(super) async fn history(which: &Which) -> Result<History, Stop> {
     let (client, namespace) = which.access.connect(which.namespace.as_ref()).await?;
@@ -63,6 +64,21 @@ async fn of_record(which: &Which, table: Table, objects: &[ExtendedPublication])
     let ended =
         if record.phase.is_final() { record.recent_with_self(0) } else { record.payload.recent.clone() };
     let last = ended.iter().rev().find(|recent| recent.ending == Ending::Completed);
-    let last = last.map(|recent| recent.operation.to_string());
+    let mut last = last.map(|recent| recent.operation.to_string());
+    // After a restore, the record can be older than the table, or the table older than the record (C-15).
+    let its_table = if record.phase == Phase::Completed && !record.is_move() {
+        Some(record.payload.desired.uuid.as_str())
+    } else {
+        let mut statuses = objects.iter().flat_map(|object| &object.status);
+        statuses.find(|status| last.is_some() && status.operation_id == last).and_then(uuid)
+    };
+    let mut live = seen.members.members.iter().filter_map(|it| it.tables.get(&table.target)?.identity());
+    if record.phase.is_final() && its_table.is_some_and(|own| live.all(|it| it.uuid.as_str() != own)) {
+        note(&format!(
+            "warning: {} is not the table of the last publication in its Keeper record. One of the two was restored or replaced, see docs/operations/restores.md.",
+            table.name()
+        ));
+        last = None;
+    }
     Ok(History::new(table, Source::Keeper, last, &retained(record, &extension), objects, &kube_now()))
 }
