@@ -1,6 +1,6 @@
 //! whether a publication would discard rows that were written to the live table.
 
-use super::age::{Creation, Creations};
+use super::age::{Creation, Creations, cannot_tell};
 use super::{Terms, read_failures};
 use crate::observation::generation::GenerationIdentity;
 use crate::record::{Load, MemberTables, Retained};
@@ -70,6 +70,8 @@ impl Protected {
 /// The last writes to the two tables of a publication.
 pub(crate) struct Writes<'a> {
     created: &'a Creation,
+    /// If so, `created` is later than the candidate's creation.
+    candidate_has_new_nodes: bool,
     live: Vec<&'a LastWrite>,
     candidate: Vec<&'a LastWrite>,
     /// The publication that has made the live table what it still is.
@@ -91,7 +93,8 @@ impl<'a> Writes<'a> {
         })?;
         let live = last_writes(answer, &old);
         let published = loads.iter().find(|load| load.version == version(&live));
-        Ok(Self { created, live, candidate: last_writes(answer, &new), published })
+        let candidate_has_new_nodes = answer.has_new_nodes(|uuid| is_among(uuid, &new));
+        Ok(Self { created, candidate_has_new_nodes, live, candidate: last_writes(answer, &new), published })
     }
 
     /// What the record keeps. Either table may be live when the operation has ended.
@@ -109,6 +112,16 @@ impl<'a> Writes<'a> {
     ) -> Result<(), Finding> {
         let Names { target, candidate, .. } = names;
         let (what, remedy) = match protected {
+            // The load of an overlapping refresh is meant to be replaced. A rebuild's copy has the rows of writers.
+            Protected::SinceCandidate
+                if partitions.is_empty() && self.published.is_some_and(|load| load.rebuild.is_none()) =>
+            {
+                return Ok(());
+            }
+            Protected::SinceCandidate if self.candidate_has_new_nodes => {
+                let question = format!("whether {target} was written to after the candidate was created");
+                return Err(cannot_tell(Rule::X6, candidate, &question));
+            }
             Protected::SinceCandidate if self.has_later_write(partitions) => {
                 (format!("was written to after {candidate} was created"), STOP_WRITERS)
             }
@@ -129,10 +142,6 @@ impl<'a> Writes<'a> {
 
     fn has_later_write(&self, partitions: &[String]) -> bool {
         let is_whole = partitions.is_empty();
-        // The load of an overlapping refresh is meant to be replaced. A rebuild's copy has the rows of writers.
-        if is_whole && self.published.is_some_and(|load| load.rebuild.is_none()) {
-            return false;
-        }
         let mut replaced = self.live.iter().filter(|it| is_whole || partitions.contains(&it.partition));
         replaced.any(|write| write.follows(self.created))
     }

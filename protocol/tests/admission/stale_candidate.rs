@@ -37,6 +37,7 @@ pub fn created(rows: &[(u64, i64, Option<i64>)]) -> Creations {
         seconds,
         transaction,
         uuid: build::generation(table).uuid.to_string(),
+        nodes_late_seconds: Some(0),
     };
     Creations { tables: rows.iter().map(creation).collect(), ..Creations::default() }
 }
@@ -86,6 +87,21 @@ fn a_candidate_that_is_older_than_the_live_table_fails_and_writes_nothing() {
             pass(&world, false, || created(&rows));
         }
         assert_eq!(world.at(TARGET), [Some(NEW); 2], "{what}");
+    }
+}
+
+// proves: X-5, C-15
+#[test]
+fn nodes_that_were_made_again_do_not_make_a_candidate_newer() {
+    for (what, restored, candidate_seconds, late, end) in [
+        ("a restored candidate", 1, 30, 6, End::Stalled),
+        ("within the tolerance", 1, 30, 5, End::Succeeded),
+        ("a candidate from before the target's restore", 0, 10, 6, End::Stalled),
+        ("a fresh candidate", 0, 30, 6, End::Succeeded),
+    ] {
+        let mut answer = created(&[(OLD, 20, Some(20)), (NEW, candidate_seconds, Some(candidate_seconds))]);
+        answer.tables[restored].nodes_late_seconds = Some(late);
+        assert_eq!(pass(&World::new(2, true), true, || answer.clone()).end, end, "{what}");
     }
 }
 

@@ -27,6 +27,16 @@ struct Node {
     created_seconds: i64,
     created_by: i64,
     children_changed_by: i64,
+    /// For entries of the replication log: by how many seconds Keeper's clock was ahead of each replica that wrote one.
+    keeper_ahead: BTreeMap<String, i64>,
+}
+
+#[derive(Deserialize)]
+struct Replica {
+    table: String,
+    path: String,
+    ensemble: String,
+    name: String,
 }
 
 /// What one member shows of one table.
@@ -38,6 +48,8 @@ struct Table<'a> {
     partitions: Vec<&'a Partition>,
     /// The nodes of all tables, or none if this one is not in the default ensemble.
     nodes: &'a [Node],
+    /// By how many seconds Keeper's clock is ahead of this member's, at most.
+    keeper_ahead: Option<i64>,
 }
 
 impl Table<'_> {
@@ -55,6 +67,9 @@ impl Table<'_> {
             seconds: node.map_or_else(|| parts.fold(self.defined_seconds, i64::min), |it| it.created_seconds),
             transaction: node.map(|it| it.created_by),
             uuid: self.uuid.clone(),
+            nodes_late_seconds: node
+                .zip(self.keeper_ahead)
+                .map(|(node, ahead)| node.created_seconds - ahead - self.defined_seconds),
         }
     }
 
@@ -95,17 +110,21 @@ async fn one(
 ) -> Result<Vec<(Creation, Vec<LastWrite>)>, ReadFailure> {
     let mut stack = Stack::read(connection, endpoint, &reads(database, tables)).await?;
     let tables: Vec<(String, String, i64)> = stack.rows()?;
-    let replicas: Vec<(String, String, String)> = stack.rows()?;
+    let replicas: Vec<Replica> = stack.rows()?;
     let partitions: Vec<Partition> = stack.rows()?;
     let nodes: Vec<Node> = stack.rows()?;
+    let own_entries =
+        nodes.iter().flat_map(|node| replicas.iter().filter_map(|it| node.keeper_ahead.get(&it.name)));
+    let keeper_ahead = own_entries.max().copied();
     let each = tables.into_iter().map(|(name, uuid, defined_seconds)| {
-        let replica = replicas.iter().find(|(table, ..)| *table == name);
+        let replica = replicas.iter().find(|it| it.table == name);
         let table = Table {
-            group: replica.map_or_else(|| format!("{}{uuid}", stack.server), |(_, path, _)| path.clone()),
+            group: replica.map_or_else(|| format!("{}{uuid}", stack.server), |it| it.path.clone()),
             uuid,
             defined_seconds,
             partitions: partitions.iter().filter(|it| it.table == name).collect(),
-            nodes: if replica.is_some_and(|(.., ensemble)| ensemble == "default") { &nodes } else { &[] },
+            nodes: if replica.is_some_and(|it| it.ensemble == "default") { &nodes } else { &[] },
+            keeper_ahead,
         };
         (table.creation(), table.writes())
     });

@@ -404,8 +404,18 @@ impl RebuildPort for Servers<'_> {
 
 fn past_of(stack: &mut Stack) -> Result<Past, ReadFailure> {
     let (view_seconds,) = stack.rows()?.pop().unwrap_or_default();
+    let (source_seconds,) = stack.rows()?.pop().unwrap_or_default();
+    let (source_nodes_seconds,) = stack.rows()?.pop().unwrap_or_default();
     let mutations = stack.rows()?;
     let (target_seconds, target_zxid) = stack.rows()?.pop().unwrap_or_default();
     let partitions = stack.rows::<(String, u64)>()?.into_iter().collect();
-    Ok(Past { view_seconds, target_seconds, target_zxid, mutations, partitions })
+    Ok(Past {
+        view_seconds,
+        target_seconds,
+        target_zxid,
+        source_seconds,
+        source_nodes_seconds,
+        mutations,
+        partitions,
+    })
 }

@@ -6,21 +6,28 @@ use super::{Inner, literal, literals};
 ///
 /// Inactive parts count as writes, because they are older than what they were merged into. An entry of the replication log stands for
 /// the partition to which it adds parts. `system.zookeeper` shows the default ensemble only.
+///
+/// An entry has the time by the clock of the replica that wrote it, and its node has the time by Keeper's. Their difference is read for
+/// each such replica. Only that replica may use it, because the entry's time is in its time zone.
 pub(in crate::clickhouse) fn reads(database: &str, tables: &[&str]) -> [Inner; 4] {
     let [names, own] = ["name", "table"].map(|it| {
         format!("database = {} AND {it} IN ({})", literal(database), literals(tables.iter().copied()))
     });
     let adds_parts = literal(r"\n(?:get\n|attach\n|REPLACE_RANGE\ndrop_range_name: )([^_\n]+)_");
+    let [writer, written] =
+        ["source replica", "create_time"].map(|it| literal(&format!(r"\n{it}: ([^\n]+)")));
     [
         format!("SELECT name, toString(uuid), toInt64(metadata_modification_time) FROM system.tables WHERE {names}"),
-        format!("SELECT table, zookeeper_path, zookeeper_name FROM system.replicas WHERE {own}"),
+        format!("SELECT table, zookeeper_path, zookeeper_name, replica_name FROM system.replicas WHERE {own}"),
         format!(
             "SELECT table, partition_id, max(number), argMax(at, (number, -at)), minIfOrNull(at, active) FROM (SELECT table, \
              partition_id, active, greatest(max_block_number, toInt64(data_version)) AS number, toInt64(modification_time) AS at \
              FROM system.parts WHERE {own}) GROUP BY table, partition_id"
         ),
         format!(
-            "SELECT path, child, toInt64(max(ctime)), max(czxid), max(pzxid) FROM (SELECT path, ctime, czxid, pzxid, \
+            "SELECT path, child, toInt64(max(ctime)), max(czxid), max(pzxid), maxMap(map(writer, ahead)) \
+             FROM (SELECT path, ctime, czxid, pzxid, if(endsWith(path, '/log'), extract(value, {writer}), '') AS writer, \
+             toInt64(ctime) - toInt64(toDateTimeOrZero(extract(value, {written}), serverTimezone())) AS ahead, \
              if(endsWith(path, '/log') AND startsWith(name, 'log-'), extract(value, {adds_parts}), name) AS child \
              FROM system.zookeeper WHERE path IN (SELECT concat(zookeeper_path, arrayJoin(['', '/block_numbers', '/log'])) \
              FROM system.replicas WHERE {own} AND zookeeper_name = 'default' UNION ALL SELECT '/')) GROUP BY path, child"

@@ -3,6 +3,7 @@
 //! For sums and counts, comparing the old table's totals with the new one's shows such a loss. For other aggregates, these signs are
 //! the only evidence.
 
+use crate::admission::age::NODES_LATE_SECONDS_MAX;
 use crate::observation::parts::Part;
 use crate::observation::rebuild::Table;
 use crate::rebuild::side::Expiry;
@@ -20,6 +21,10 @@ pub struct Past {
     pub target_seconds: u64,
     /// The Keeper transaction that created the target, or 0.
     pub target_zxid: u64,
+    /// When the source was created or last changed.
+    pub source_seconds: u64,
+    /// When the nodes of a replicated source were created in Keeper, or 0.
+    pub source_nodes_seconds: u64,
     pub mutations: Vec<PastMutation>,
     /// The partitions that a replicated source has ever had, each with the Keeper transaction that last wrote to it.
     pub partitions: BTreeMap<String, u64>,
@@ -46,6 +51,9 @@ pub(crate) enum Sign {
     Partition(String),
     #[strum(to_string = "the removal of a partition or a part")]
     Blocks,
+    /// The source's mutations, partitions and block numbers were forgotten, so no other sign would show.
+    #[strum(to_string = "the loss of its Keeper nodes, for all that the operator can tell")]
+    NewNodes,
 }
 
 impl Past {
@@ -74,6 +82,10 @@ impl Past {
         });
         if !expiry.is_empty() && (has_outlived_rows || was_rewritten) {
             return Some(Sign::Ttl);
+        }
+        let defined = self.source_seconds.saturating_add_signed(NODES_LATE_SECONDS_MAX);
+        if self.source_nodes_seconds > defined && self.source_nodes_seconds >= since {
+            return Some(Sign::NewNodes);
         }
         match replicas {
             [source] if source.keeper_path.is_none() => self.has_gap(source, since).then_some(Sign::Blocks),
@@ -163,6 +175,20 @@ mod tests {
             let plain = source(false, &[("202601", 1, 1, CREATED + 1), ("202602", 3, 3, CREATED + 3)]);
             let past = Past { mutations: vec![PastMutation { seconds, deletes, blocks: vec![2] }], ..past() };
             assert_eq!(past.sign(&[&plain], &[], CREATED + 9), sign);
+        }
+    }
+
+    // proves: Y-13, C-15
+    #[test]
+    fn a_source_that_got_new_nodes_after_its_view_cannot_show_its_losses() {
+        let whole = source(true, &[("202602", 0, 3, CREATED + 5)]);
+        for (source_seconds, source_nodes_seconds, sign) in [
+            (CREATED - DAY, CREATED + 5, Some(Sign::NewNodes)),
+            (CREATED - DAY, CREATED - 5, None),
+            (CREATED + 5, CREATED + 5, None),
+        ] {
+            let past = Past { source_seconds, source_nodes_seconds, ..past() };
+            assert_eq!(past.sign(&[&whole], &[], CREATED + 9), sign);
         }
     }
 

@@ -4,9 +4,9 @@ use crate::clickhouse::sql::{Inner, literal};
 use publication_protocol::observation::rebuild::Table;
 use publication_protocol::sql::parse::TableName;
 
-/// The time of the view's definition, and the source's mutations. For replicated tables, also the creation of the target's node in
-/// Keeper, and the source's partitions there. A partition with an uncommitted block is left out, because its first part may be missing.
-pub(in crate::clickhouse) fn reads(view: &TableName, source: &Table, target: &Table) -> [Inner; 4] {
+/// The times of the view's and the source's definitions, and the source's mutations. For replicated tables, also the creation of their
+/// nodes in Keeper, and the source's partitions there. A partition with an uncommitted block is left out, because its first part may be missing.
+pub(in crate::clickhouse) fn reads(view: &TableName, source: &Table, target: &Table) -> [Inner; 6] {
     let is = |column: &str, name: &TableName| {
         format!("database = {} AND {column} = {}", literal(&name.database), literal(&name.table))
     };
@@ -17,8 +17,13 @@ pub(in crate::clickhouse) fn reads(view: &TableName, source: &Table, target: &Ta
         }
         None => "SELECT dummy FROM system.one WHERE 0".to_owned(),
     };
+    let defined = |name| {
+        format!("SELECT toUInt64(metadata_modification_time) FROM system.tables WHERE {}", is("name", name))
+    };
     [
-        format!("SELECT toUInt64(metadata_modification_time) FROM system.tables WHERE {}", is("name", view)),
+        defined(view),
+        defined(&source.name),
+        nodes(source, "", "toUInt64(ctime)", "name = 'replicas'"),
         format!(
             "SELECT toUInt64(create_time), toBool(match(command, {})), block_numbers.number FROM system.mutations WHERE {}",
             literal(r"(^|[ (])(DELETE (WHERE|IN) |UPDATE _row_exists |MATERIALIZE TTL)"),
