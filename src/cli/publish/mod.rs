@@ -6,6 +6,7 @@ mod connection;
 mod file;
 mod platform;
 mod progress;
+mod repeated;
 mod schedule;
 mod table;
 mod terms;
@@ -155,6 +156,9 @@ async fn publish(args: &Args) -> Result<u8, Stop> {
             ));
         }
         (Some(object), _) => {
+            if has_succeeded(&object) {
+                repeated::check(args, &submission, &object).await?;
+            }
             if args.file.as_ref().is_some_and(|path| !path.is_file()) {
                 note(
                     "warning: the input was not loaded, because this run has a publication already. To publish other rows, pass a new --invocation-id.",
