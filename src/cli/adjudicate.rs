@@ -9,7 +9,7 @@ use super::exit::{block_on, could_not_tell, usage_error};
 use super::failure::Failure;
 use super::inspect::report::{self, Report};
 use super::inspect::{At, Cluster, Found, find, screen};
-use super::output::{Format, for_people, put, tell};
+use super::output::{Format, for_people, note, put, tell};
 use super::target::TableArgs;
 use crate::api::{Decision, ExtendedVerdict, LocalClusterRef, PublicationVerdictSpec};
 use crate::cli::confirm;
@@ -21,6 +21,7 @@ use publication_protocol::observation::inventory::Inventory;
 use publication_protocol::record::VersionedRow;
 use publication_protocol::types::finding::Finding;
 use publication_protocol::types::phase::Phase;
+use publication_protocol::verdict::takeover::{self, Takeover};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::io::stdout;
@@ -172,6 +173,12 @@ async fn adjudicate(args: &Args, names: Option<&(String, String)>) -> Result<Opt
     let at = args.at.completed(names.map(|(database, _)| database.as_str())).await?;
     let cluster = Cluster::open(&at).await?;
     let (basis, mut answer) = look(args, &cluster, names).await?;
+    if args.decision == Word::Rebound {
+        let seen = cluster.binding().await?;
+        if Takeover::of(&seen.binding.row, agreed(&seen.inventory)?).is_some() {
+            note(&format!("warning: {}.", takeover::WARNING));
+        }
+    }
     let table = args.output == Format::Table;
     if table {
         put(&for_people(&lines(&shown(&answer))))?;

@@ -219,6 +219,6 @@ fn verdicts() {
         ("verdict-refused", Outcome::Refused(stale)),
         ("verdict-waits", Outcome::Waiting(silent, Requeue::AfterMs(250))),
     ] {
-        keep(name, "PublicationVerdict", &spec, verdict::project(&object, &outcome));
+        keep(name, "PublicationVerdict", &spec, verdict::project(&object, &outcome, None));
     }
 }

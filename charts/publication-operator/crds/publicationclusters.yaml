@@ -307,7 +307,7 @@ spec:
                 x-kubernetes-validations:
                 - message: 'clusterName: must not contain control characters: remove them'
                   rule: '!self.matches(''\\p{Cc}'')'
-                - message: 'clusterName is immutable: create a new PublicationCluster for a different cluster'
+                - message: 'clusterName is immutable: create a new PublicationCluster for a different cluster. For a renamed one, keep its old name in remote_servers too'
                   reason: FieldValueForbidden
                   rule: self == oldSelf
               controlDatabase:

@@ -92,7 +92,9 @@ pub struct MemberView {
 #[derive(Debug, Clone, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum InventoryError {
     /// No server knows the cluster.
-    #[error("no replica has the cluster {0} in system.clusters; check clusterName and remote_servers")]
+    #[error(
+        "no replica has the cluster {0} in system.clusters; check clusterName and remote_servers. If the cluster was renamed, keep this name there beside the new one"
+    )]
     UnknownCluster(String),
     /// Too many shards.
     #[error("clusterName: {0} shards (shard_num) in remote_servers; at most {MEMBERS_MAX} are supported")]

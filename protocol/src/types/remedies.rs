@@ -112,7 +112,10 @@ pub const BETWEEN_MEMBERS: &str = "Grant REMOTE ON *.* to the operator's user. I
 pub const PROFILE: &str = "Let the operator's user change settings: its profile needs `readonly` = 0 and no constraint on the settings that the operator sends.";
 
 /// B-5.
-pub const CLUSTER_NAME: &str = "Use the PublicationCluster for the cluster name in the message. A set of servers can be used under only one cluster name.";
+pub const CLUSTER_NAME: &str = "Use the PublicationCluster for the cluster name in the message. A set of servers can be used under only one cluster name. If the cluster was renamed, keep its old name in remote_servers beside the new one.";
+
+/// For a control table that is bound to none of the servers that read it.
+pub(crate) const CLONE: &str = "If these servers are a clone, delete their PublicationCluster, drop the control table on each of them, and create the PublicationCluster again. If the cluster has moved, stop its old servers and apply a `Rebound` verdict (docs/operations/restores.md).";
 
 /// C-8: one's own operation.
 pub const UNDER_WAY: &str = "No action is needed: the publication is running. Its status and `publication-operator inspect` show its progress.";

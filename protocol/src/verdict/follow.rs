@@ -78,6 +78,10 @@ pub(crate) fn next_write(
     let rebinding = match wanted.matches(&binding.row) {
         Ok(()) => None,
         Err(other) if other.code != ErrorCode::IncompleteInventory => return Err(other),
+        // These servers may be a clone, which must not be told to apply a verdict.
+        Err(other) if wanted.strangers(&binding.row).is_some() => {
+            return Err(other.because(FindingCause::ReplicasChanged));
+        }
         Err(_) => {
             match bound {
                 Some(at) => keeps_shards(&followed.0[at].inventory, inventory)?,

@@ -9,6 +9,8 @@ pub mod follow;
 #[doc(hidden)]
 pub mod repair;
 mod set;
+#[doc(hidden)]
+pub mod takeover;
 
 pub use bound::named_inventory;
 

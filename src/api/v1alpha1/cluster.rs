@@ -49,7 +49,7 @@ pub struct PublicationClusterSpec {
     /// Name of the cluster in `system.clusters`. Immutable.
     #[schemars(length(min = 1, max = 200))]
     #[x_kube(validation = rules::printable("clusterName"))]
-    #[x_kube(validation = rules::immutable("clusterName", "create a new PublicationCluster for a different cluster"))]
+    #[x_kube(validation = rules::immutable("clusterName", "create a new PublicationCluster for a different cluster. For a renamed one, keep its old name in remote_servers too"))]
     pub cluster_name: String,
     /// Existing `Atomic` or `Replicated` database that holds the operator's control table (a KeeperMap table). Immutable.
     #[schemars(length(min = 1, max = 200))]

@@ -14,6 +14,7 @@ mod partitions;
 mod parts;
 mod prefixes;
 mod preflight;
+pub(crate) mod presence;
 pub mod probe;
 pub(super) mod processes;
 mod rebuild;

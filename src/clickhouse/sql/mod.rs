@@ -27,6 +27,7 @@ pub(crate) mod local;
 mod orphans;
 pub(super) mod partitions;
 mod preflight;
+pub(super) mod presence;
 pub(super) mod rebuild;
 mod records;
 pub(crate) mod requests;

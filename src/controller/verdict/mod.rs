@@ -1,7 +1,7 @@
 //! The controller of `PublicationVerdict`.
 
 mod asked;
-mod pins;
+mod rebound;
 pub(crate) mod reconcile;
 
 use super::per_object::PerObject;

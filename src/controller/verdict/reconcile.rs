@@ -1,8 +1,9 @@
 //! One reconciliation of a PublicationVerdict (J): it is judged, stored or refused, and never sends a statement.
 //! A repair that it orders is carried out by the publication's controller, or else by the upkeep.
 
+use super::Context;
 use super::asked::{Asked, Named, asked};
-use super::{Context, pins};
+use super::rebound::{Objections, objections};
 use crate::api::{
     ClusterPublication, ConditionType, ExtendedVerdict, PublicationCluster, PublicationVerdict,
     PublicationVerdictStatus, Word,
@@ -39,6 +40,21 @@ use std::sync::Arc;
 use std::time::Duration;
 use tracing::Instrument;
 
+/// What one pass made of a verdict.
+struct Judged {
+    outcome: Outcome,
+    /// Of the record in [`Outcome::Applied`].
+    extension: Extension,
+    /// The status shows it if the verdict has taken effect.
+    warning: Option<&'static str>,
+}
+
+impl From<Outcome> for Judged {
+    fn from(outcome: Outcome) -> Self {
+        Self { outcome, extension: Extension::default(), warning: None }
+    }
+}
+
 /// Reconciles one object.
 pub(crate) async fn reconcile(object: Arc<ExtendedVerdict>, ctx: Arc<Context>) -> kube::Result<Action> {
     let span = log::verdict(&object);
@@ -61,8 +77,8 @@ async fn reconciled(object: Arc<ExtendedVerdict>, ctx: Arc<Context>) -> kube::Re
         return result::keep(client, object.as_ref(), &status).await.map(|()| Action::await_change());
     }
     // The verdict cannot be changed, so only what is wrong with itself refuses it for good.
-    let (outcome, extension) = match asked(&object) {
-        Err(finding) => (Outcome::Refused(finding), Extension::default()),
+    let Judged { outcome, extension, warning } = match asked(&object) {
+        Err(finding) => Outcome::Refused(finding).into(),
         Ok(asked) => consider(&object, asked, &ctx, &uid).await,
     };
     if let Outcome::Applied(slot) = &outcome {
@@ -82,7 +98,7 @@ async fn reconciled(object: Arc<ExtendedVerdict>, ctx: Arc<Context>) -> kube::Re
     if let Outcome::Halted = &outcome {
         ctx.shared.halt();
     }
-    let new = project(&object, &outcome);
+    let new = project(&object, &outcome, warning);
     if new != status {
         match &outcome {
             Outcome::Applied(_) | Outcome::AppliedEarlier | Outcome::Bound => {
@@ -116,16 +132,11 @@ fn is_settled(status: &PublicationVerdictStatus) -> bool {
 }
 
 /// What stands between the verdict and its evidence, the PublicationCluster's own mistakes included, is waited out.
-async fn consider(
-    object: &PublicationVerdict,
-    asked: Asked,
-    ctx: &Context,
-    uid: &str,
-) -> (Outcome, Extension) {
+async fn consider(object: &PublicationVerdict, asked: Asked, ctx: &Context, uid: &str) -> Judged {
     let mut memory = ctx.remembered.get(uid);
     let outcome = match judged(object, asked, ctx, &mut memory).await {
         Ok(outcome) => outcome,
-        Err(finding) => (wait(finding, &mut memory), Extension::default()),
+        Err(finding) => wait(finding, &mut memory).into(),
     };
     ctx.remembered.set(uid, memory);
     outcome
@@ -136,7 +147,7 @@ async fn judged(
     asked: Asked,
     ctx: &Context,
     memory: &mut Memory,
-) -> Result<(Outcome, Extension), Finding> {
+) -> Result<Judged, Finding> {
     let namespace = object.namespace().unwrap_or_default();
     let name = &object.spec.cluster_ref.name;
     let cluster = ctx
@@ -167,8 +178,9 @@ async fn judged(
     let uid = object.uid().unwrap_or_default();
     let name =
         ClusterName { root, cluster: &cluster.spec.cluster_name, declared_internal_replication: declared };
-    if let Some(pinned) = pins::refusal(&asked, name, &connection, &ports).await? {
-        return Ok((Outcome::Refused(pinned), Extension::default()));
+    let Objections { refusal, warning } = objections(&asked, name, &connection, &ports).await?;
+    if let Some(refusal) = refusal {
+        return Ok(Outcome::Refused(refusal).into());
     }
     let (outcome, extension) = match asked {
         Asked::Finalize(named) => {
@@ -202,7 +214,7 @@ async fn judged(
     };
     ctx.shared.metrics.scanned(ddl.scans());
     control.judge(|_| last_write(&outcome));
-    Ok((outcome, extension))
+    Ok(Judged { outcome, extension, warning })
 }
 
 /// J: the root that the status shows, ready or not: a verdict may be what makes it ready again (J-4).
@@ -245,13 +257,19 @@ fn concerns(object: &PublicationVerdict, publication: &ClusterPublication) -> bo
         && same(&object.spec.target, &publication.spec.target)
 }
 
-pub(crate) fn project(object: &PublicationVerdict, outcome: &Outcome) -> PublicationVerdictStatus {
+pub(crate) fn project(
+    object: &PublicationVerdict,
+    outcome: &Outcome,
+    warning: Option<&str>,
+) -> PublicationVerdictStatus {
+    let warning = warning.map(|warning| format!(". Warning: {warning}")).unwrap_or_default();
     let old = object.status.clone().unwrap_or_default();
     let generation = object.metadata.generation;
     let mut c = Conditions::new(&old.conditions, generation, kube_now());
     match outcome {
         Outcome::Applied(slot) => {
-            let message = format!("the verdict is stored in version {} of the Keeper record", slot.version);
+            let message =
+                format!("the verdict is stored in version {} of the Keeper record{warning}", slot.version);
             c.set(ConditionType::Applied, true, Word::Stored, &message);
         }
         Outcome::AppliedEarlier => {
@@ -260,12 +278,8 @@ pub(crate) fn project(object: &PublicationVerdict, outcome: &Outcome) -> Publica
             c.set(ConditionType::Applied, true, Word::Stored, message);
         }
         Outcome::Bound => {
-            c.set(
-                ConditionType::Applied,
-                true,
-                Word::Stored,
-                "the control table is bound to the new set of replicas",
-            );
+            let message = format!("the control table is bound to the new set of replicas{warning}");
+            c.set(ConditionType::Applied, true, Word::Stored, &message);
         }
         Outcome::Refused(finding) => {
             let message = format!("{} ({})", finding.message, finding.rule);

@@ -196,6 +196,12 @@ impl FacadeBinding {
         Self::decode(row).is_ok_and(|found| found.servers.iter().all(|server| self.servers.contains(server)))
     }
 
+    /// The servers that the row binds under this cluster name, if none of them is one of these.
+    pub(crate) fn strangers(&self, row: &RawRow) -> Option<Vec<ServerUuid>> {
+        let found = Self::decode(row).ok().filter(|found| found.cluster == self.cluster)?;
+        found.servers.iter().all(|server| !self.servers.contains(server)).then_some(found.servers)
+    }
+
     /// Reads a row as strictly as a record (C-9).
     fn decode(row: &RawRow) -> Result<Self, RecordError> {
         if row.payload.len() > RECORD_BYTES_MAX {
@@ -227,10 +233,15 @@ impl FacadeBinding {
             Ok(found) if found.cluster != self.cluster => block(
                 ErrorCode::AuthorityConflict,
                 format!(
-                    "clusterName: the control table on these servers is bound to the cluster name {}, not {}; publish under that name",
+                    "clusterName: the control table on these servers is bound to the cluster name {}, not {}; publish under that name. If the cluster was renamed, keep that name in remote_servers beside the new one",
                     found.cluster, self.cluster
                 ),
                 Some(remedies::CLUSTER_NAME),
+            ),
+            Ok(_) if self.strangers(row).is_some() => block(
+                ErrorCode::IncompleteInventory,
+                "members: the control table is bound to other servers, and to none of these. A clone needs a control table of its own. Apply a Rebound verdict only if the cluster has moved and its old servers are gone, see docs/operations/restores.md".into(),
+                Some(remedies::CLONE),
             ),
             Ok(_) => block(
                 ErrorCode::IncompleteInventory,
