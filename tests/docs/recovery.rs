@@ -8,10 +8,11 @@ use publication_protocol::types::code::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
 
 const PAGE: &str = include_str!("../../docs/operations/recovery.md");
-const MANUAL_STEPS: [&str; 3] = [
+const MANUAL_STEPS: [&str; 4] = [
     include_str!("../../docs/operations/verdicts.md"),
     include_str!("../../docs/operations/replicas.md"),
     include_str!("../../docs/operations/control-table.md"),
+    include_str!("../../docs/operations/restores.md"),
 ];
 
 const DOUBTS: [QueueDoubt; 8] = [

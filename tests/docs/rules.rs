@@ -19,7 +19,7 @@ fn every_rule_of_the_protocol_has_one_line() {
     let sections = [
         ("A", 8),
         ("B", 11),
-        ("C", 14),
+        ("C", 15),
         ("D", 6),
         ("E", 2),
         ("F", 3),

@@ -26,7 +26,7 @@ struct Lost {
 }
 
 impl Stage {
-    async fn servers_again(&mut self) -> Result<()> {
+    pub(super) async fn servers_again(&mut self) -> Result<()> {
         for member in 0..self.env.cluster.members.len() {
             self.env.restart_member(member).await?;
         }

@@ -7,7 +7,9 @@ mod invalid;
 mod keeper_lost;
 pub mod membership;
 mod new_disk;
+mod other_servers;
 mod proxies;
+mod restored;
 
 use crate::case::Case;
 
@@ -19,5 +21,7 @@ pub const AREA: &[&[Case]] = &[
     keeper_lost::CASES,
     membership::CASES,
     new_disk::CASES,
+    other_servers::CASES,
     proxies::CASES,
+    restored::CASES,
 ];

@@ -8,7 +8,8 @@ use std::path::Path;
 use tokio::process::Command;
 
 /// The runbook, and the pages with the manual steps that it leads to.
-const PAGES: [&str; 5] = ["recovery.md", "verdicts.md", "replicas.md", "control-table.md", "clusters.md"];
+const PAGES: [&str; 6] =
+    ["recovery.md", "verdicts.md", "replicas.md", "control-table.md", "clusters.md", "restores.md"];
 
 fn page() -> Result<String> {
     let read = |name| {
@@ -56,9 +57,13 @@ impl Stage {
 
     /// The same, with the server's answer.
     pub async fn ask_sql(&self, name: &str, member: usize, more: &[(&str, &str)]) -> Result<String> {
+        self.env.cluster.sql(member, &self.sql_of(name, more)?).await
+    }
+
+    /// The statement of a block, for any server.
+    pub fn sql_of(&self, name: &str, more: &[(&str, &str)]) -> Result<String> {
         let text = self.localised(block(name, "sql")?.trim_end().trim_end_matches(';'));
-        let statement = more.iter().fold(text, |text, (from, to)| text.replace(from, to));
-        self.env.cluster.sql(member, &statement).await
+        Ok(more.iter().fold(text, |text, (from, to)| text.replace(from, to)))
     }
 
     /// Runs a block of commands in a shell, as the cluster's admin. Nobody sits at a terminal to be asked.

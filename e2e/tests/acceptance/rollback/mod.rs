@@ -95,7 +95,7 @@ async fn until_listed(s: &Stage, tables: usize) -> Result<()> {
 }
 
 /// Runs a command on this case's target, and gives what it printed.
-async fn command(s: &Stage, verb: &str, more: &[&str], code: i32) -> Result<String> {
+pub async fn command(s: &Stage, verb: &str, more: &[&str], code: i32) -> Result<String> {
     let target = format!("{}.{TARGET}", s.database);
     let args = [&[verb, &target, "-n", SPACE], more].concat();
     let output = run(s.env.control_plane.kubeconfig(), &args, "").await?;
