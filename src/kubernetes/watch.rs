@@ -21,6 +21,8 @@ use std::collections::hash_map::DefaultHasher;
 use std::error::Error;
 use std::fmt::Debug;
 use std::hash::{Hash, Hasher};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Objects in one page of a list: each may have a megabyte.
 const PAGE_SIZE: u32 = 50;
@@ -131,10 +133,12 @@ pub(crate) fn changes<K: Watched>(
     hash: impl Fn(&K) -> Option<u64> + Send + 'static,
 ) -> impl futures::Stream<Item = Result<K, watcher::Error>> + Send + 'static {
     let store = writer.as_reader();
-    let events = events(client, scope, &store, &undecodable);
+    let lists = Arc::new(AtomicU64::new(0));
+    let events = events(client, scope, &store, &undecodable, &lists);
     let hash = move |object: &K| {
         let mut hasher = DefaultHasher::new();
-        (hash(object)?, undecodable.last_version(object)).hash(&mut hasher);
+        // A new list starts a pass for every object, because a restore of etcd may have taken back only its status.
+        (hash(object)?, undecodable.last_version(object), lists.load(Ordering::Relaxed)).hash(&mut hasher);
         Some(hasher.finish())
     };
     events
@@ -158,16 +162,23 @@ fn told(error: &watcher::Error) {
     tracing::warn!(error = %error, causes = %causes.join(": "), "a watch failed");
 }
 
-/// What happens wherever it is looked.
+/// The events of all watched namespaces. It counts the finished lists in `lists`.
 fn events<K: Watched>(
     client: &Client,
     scope: &Scope,
     store: &Store<K>,
     undecodable: &Undecodable,
+    lists: &Arc<AtomicU64>,
 ) -> BoxStream<'static, Result<watcher::Event<K>, watcher::Error>> {
     let watched = |api: Api<Listed<K>>, namespace: Option<String>| {
-        let (undecodable, store) = (undecodable.clone(), store.clone());
-        with_backoff(watcher(api, watcher::Config::default().page_size(PAGE_SIZE).timeout(WATCH_SECONDS)))
+        let (undecodable, store, lists) = (undecodable.clone(), store.clone(), Arc::clone(lists));
+        let config = watcher::Config::default().page_size(PAGE_SIZE).timeout(WATCH_SECONDS);
+        with_backoff(move || watcher(api.clone(), config.clone()).boxed())
+            .inspect_ok(move |event| {
+                if matches!(event, watcher::Event::InitDone) {
+                    lists.fetch_add(1, Ordering::Relaxed);
+                }
+            })
             .try_filter_map(move |event| {
                 std::future::ready(Ok(undecodable.decode(event, namespace.as_deref(), &store)))
             })

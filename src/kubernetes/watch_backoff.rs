@@ -1,5 +1,6 @@
-//! How long a failed watch waits before it tries again.
+//! When a failed watch tries again, and whether it begins with a new list.
 
+use futures::stream::BoxStream;
 use futures::{Stream, StreamExt};
 use kube::runtime::watcher::Error;
 use std::time::Duration;
@@ -14,17 +15,23 @@ const REJECTED_MAX: Duration = Duration::from_secs(30);
 const RESET_AFTER: Duration = Duration::from_secs(120);
 
 /// Passes each error on at once, and pauses before it polls the watcher again.
+///
+/// After an outage it starts a new watcher. If etcd was restored meanwhile, the old one would wait for a resource version
+/// that lies in the future, and would get neither events nor an error.
 pub(crate) fn with_backoff<T: Send>(
-    events: impl Stream<Item = Result<T, Error>> + Send + 'static,
+    watcher: impl Fn() -> BoxStream<'static, Result<T, Error>> + Send,
 ) -> impl Stream<Item = Result<T, Error>> + Send {
-    let start = (events.boxed(), Backoff::default(), None);
-    futures::stream::unfold(start, |(mut events, mut backoff, pause)| async move {
+    let start = (watcher(), watcher, Backoff::default(), None);
+    futures::stream::unfold(start, |(mut events, watcher, mut backoff, pause)| async move {
         if let Some(pause) = pause {
             tokio::time::sleep(pause).await;
         }
         let event = events.next().await?;
+        if event.as_ref().is_err_and(is_outage) {
+            events = watcher();
+        }
         let pause = event.as_ref().err().map(|error| backoff.after(error, Instant::now()));
-        Some((event, (events, backoff, pause)))
+        Some((event, (events, watcher, backoff, pause)))
     })
 }
 

@@ -31,6 +31,8 @@ use crate::ports;
 const READY_WITHIN: Duration = Duration::from_secs(60);
 /// Go programs collect their garbage a third as often: the tests are short of cores, not of memory.
 const GOGC: &str = "300";
+const ETCD_DATA: &str = "etcd";
+const ETCD_SNAPSHOT: &str = "etcd-snapshot";
 const ADMIN: &str = "e2e-admin";
 const CONTROLLERS: &str =
     "namespace-controller,garbage-collector-controller,clusterrole-aggregation-controller,cronjob-controller";
@@ -150,6 +152,28 @@ impl ControlPlane {
         ready(&self.client.0, &mut own.etcd, &mut own.apiserver).await
     }
 
+    /// Copies the data of etcd, which stands still meanwhile.
+    pub async fn snapshot_etcd(&mut self) -> Result<()> {
+        let own = self.own.as_mut().context("an etcd of our own")?;
+        own.etcd.stop().await?;
+        let mut copy = Command::new("cp");
+        paths::output(copy.arg("-a").arg(self.dir.join(ETCD_DATA)).arg(self.dir.join(ETCD_SNAPSHOT)), None)
+            .await?;
+        own.etcd.cont()
+    }
+
+    /// Stops the API server and etcd, and starts both again with the data of the snapshot and its resource versions.
+    pub async fn restore_etcd(&mut self) -> Result<()> {
+        self.kill_api_server().await?;
+        let own = self.own.as_mut().context("an etcd of our own")?;
+        own.etcd.kill9().await?;
+        let data = self.dir.join(ETCD_DATA);
+        std::fs::remove_dir_all(&data).context("remove the data of etcd")?;
+        std::fs::rename(self.dir.join(ETCD_SNAPSHOT), data).context("restore the snapshot")?;
+        own.etcd = start_etcd(paths::tool("etcd")?, &self.dir, &own.etcd_url).await?;
+        self.restart_api_server().await
+    }
+
     pub fn is_ours(&self) -> bool {
         self.own.is_some()
     }
@@ -195,7 +219,7 @@ async fn config_of(kubeconfig: &str) -> Result<kube::Config> {
 async fn start_etcd(program: PathBuf, dir: &Path, url: &str) -> Result<Leashed> {
     let peer = format!("http://127.0.0.1:{}", ports::free()?);
     Launch::new("etcd", program, dir.join("etcd.log"))
-        .arg(format!("--data-dir={}", dir.join("etcd").display()))
+        .arg(format!("--data-dir={}", dir.join(ETCD_DATA).display()))
         .arg(format!("--listen-client-urls={url}"))
         .arg(format!("--advertise-client-urls={url}"))
         .arg(format!("--listen-peer-urls={peer}"))
