@@ -170,7 +170,7 @@ pub(super) fn main(args: &Args) -> ExitCode {
 
 /// None = a verdict was created; otherwise why there is none.
 async fn adjudicate(args: &Args, names: Option<&(String, String)>) -> Result<Option<String>, Failure> {
-    let at = args.at.completed(names.map(|(database, _)| database.as_str())).await?;
+    let at = args.at.completed(names.map(|(database, target)| (database.as_str(), target.as_str()))).await?;
     let cluster = Cluster::open(&at).await?;
     let (basis, mut answer) = look(args, &cluster, names).await?;
     if args.decision == Word::Rebound {

@@ -16,20 +16,12 @@ pub(super) async fn for_author(
     database: &str,
     target: Option<&str>,
 ) -> Result<String, Stop> {
-    let publications = unless_unavailable(named::all(client, Some(namespace)).await)?;
-    let mut known = Table::all(&publications, &named::rebuilds(client, Some(namespace)).await?);
-    known.retain(|table| table.database == database);
-    let own = known.iter().filter(|table| Some(table.target.as_str()) == target);
-    if let Some(cluster) = only(own.map(|table| table.cluster.clone()).collect())? {
+    let known = Known::read(client, namespace, Some(database)).await?;
+    if let Some(cluster) = only(known.clusters_of(target))? {
         return Ok(cluster);
     }
     let visible = Visible::read(client, namespace).await?;
-    let mut usable = visible.names(|cluster| admits(cluster, namespace, visible.labels.as_ref(), database));
-    // The author's role does not include PublicationClusters, but the database's other tables name theirs.
-    if !visible.is_complete {
-        usable.extend(known.into_iter().map(|table| table.cluster));
-    }
-    only(usable)?.ok_or_else(|| {
+    only(visible.usable(namespace, Some(database), known))?.ok_or_else(|| {
         visible.none(format!(
             "no PublicationCluster lets namespace {namespace} use database {database}. Choose the namespace with -n, or ask the platform team to add it to spec.access"
         ))
@@ -37,13 +29,16 @@ pub(super) async fn for_author(
 }
 
 /// Gives NAMESPACE/NAME of the only cluster with this database. If a namespace is given, the cluster is in it or admits it.
+/// Where that does not decide, it takes the cluster that an author in the namespace would get.
 pub(super) async fn for_platform(
     client: &Client,
     namespace: Option<&str>,
     database: Option<&str>,
+    target: Option<&str>,
 ) -> Result<String, Stop> {
-    let visible = Visible::read(client, namespace.unwrap_or(client.default_namespace())).await?;
-    let found = visible.names(|cluster| {
+    let of_author = namespace.unwrap_or(client.default_namespace());
+    let visible = Visible::read(client, of_author).await?;
+    let mut found = visible.names(|cluster| {
         let guest = namespace.filter(|it| cluster.namespace().as_deref() != Some(it));
         match (guest, database) {
             (Some(guest), Some(database)) => admits(cluster, guest, visible.labels.as_ref(), database),
@@ -51,6 +46,15 @@ pub(super) async fn for_platform(
             (guest, None) => guest.is_none(),
         }
     });
+    if found.is_empty() || (found.len() > 1 && namespace.is_some()) {
+        let known = Known::read(client, of_author, database).await?;
+        let own = known.clusters_of(target);
+        if !own.is_empty() {
+            found = own;
+        } else if found.is_empty() {
+            found = visible.usable(of_author, database, known);
+        }
+    }
     only(found)?.ok_or_else(|| {
         let with = database.map(|it| format!(" with database {it}")).unwrap_or_default();
         let of = namespace.map(|it| format!(" for namespace {it}")).unwrap_or_default();
@@ -65,11 +69,21 @@ pub(super) fn admits(
     labels: Option<&BTreeMap<String, String>>,
     database: &str,
 ) -> bool {
+    rules_for(cluster, namespace, labels).iter().any(|rule| lists(rule, database))
+}
+
+/// The entries of `spec.access` that apply to the namespace.
+fn rules_for<'a>(
+    cluster: &'a PublicationCluster,
+    namespace: &str,
+    labels: Option<&BTreeMap<String, String>>,
+) -> Vec<&'a AccessRule> {
     let home = cluster.namespace().unwrap_or_default();
-    cluster.spec.access.iter().any(|rule| match labels {
-        None if rule.namespaces.needs_labels() => lists(rule, database),
-        _ => rule.admits(&home, namespace, labels.unwrap_or(&BTreeMap::new()), database),
-    })
+    let applies = |rule: &&AccessRule| match labels {
+        None if rule.namespaces.needs_labels() => true,
+        _ => rule.namespaces.matches(&home, namespace, labels.unwrap_or(&BTreeMap::new())),
+    };
+    cluster.spec.access.iter().filter(applies).collect()
 }
 
 fn lists(rule: &AccessRule, database: &str) -> bool {
@@ -82,6 +96,23 @@ fn only(mut clusters: BTreeSet<String>) -> Result<Option<String>, Stop> {
     }
     let each = Vec::from_iter(clusters).join(" or --cluster ");
     Err(Stop::Refused(format!("cannot tell which PublicationCluster you mean. Pass --cluster {each}")))
+}
+
+/// The tables that the publications and rebuilds of one namespace name.
+struct Known(BTreeSet<Table>);
+
+impl Known {
+    async fn read(client: &Client, namespace: &str, database: Option<&str>) -> Result<Self, Stop> {
+        let publications = unless_unavailable(named::all(client, Some(namespace)).await)?;
+        let mut tables = Table::all(&publications, &named::rebuilds(client, Some(namespace)).await?);
+        tables.retain(|table| database.is_none_or(|it| table.database == it));
+        Ok(Self(tables))
+    }
+
+    fn clusters_of(&self, target: Option<&str>) -> BTreeSet<String> {
+        let own = self.0.iter().filter(|table| Some(table.target.as_str()) == target);
+        own.map(|table| table.cluster.clone()).collect()
+    }
 }
 
 /// What the caller may read of the clusters and of one namespace.
@@ -107,6 +138,19 @@ impl Visible {
     fn names(&self, fits: impl Fn(&PublicationCluster) -> bool) -> BTreeSet<String> {
         let fitting = self.clusters.iter().filter(|it| fits(it));
         fitting.map(|it| format!("{}/{}", it.namespace().unwrap_or_default(), it.name_any())).collect()
+    }
+
+    /// The clusters on which the namespace may use this database, or any database.
+    fn usable(&self, namespace: &str, database: Option<&str>, known: Known) -> BTreeSet<String> {
+        let mut usable = self.names(|cluster| {
+            let rules = rules_for(cluster, namespace, self.labels.as_ref());
+            rules.iter().any(|rule| database.is_none_or(|it| lists(rule, it)))
+        });
+        // The author's role does not include PublicationClusters, but the namespace's other tables name theirs.
+        if !self.is_complete {
+            usable.extend(known.0.into_iter().map(|table| table.cluster));
+        }
+        usable
     }
 
     /// `why` says that no cluster fits, which only a complete list can show.

@@ -25,7 +25,7 @@ pub struct At {
     /// The PublicationCluster. A NAMESPACE here counts instead of --namespace.
     #[arg(long, value_name = "[NAMESPACE/]NAME")]
     pub(super) cluster: String,
-    /// Namespace of the PublicationCluster. With --cluster NAME, it defaults to that of the kubeconfig context.
+    /// Namespace of the PublicationCluster, or one that may use it. With --cluster NAME, it is the cluster's own, and defaults to that of the kubeconfig context.
     #[arg(short, long)]
     pub(super) namespace: Option<String>,
     #[command(flatten)]
@@ -42,12 +42,13 @@ impl At {
         arg.required(false).default_value("").hide_default_value(true).help(help)
     }
 
-    /// Finds the cluster if the command line names none.
-    pub(super) async fn completed(&self, database: Option<&str>) -> Result<Self, Failure> {
+    /// Finds the cluster if the command line names none. `table` is the database and the table that the command is about.
+    pub(super) async fn completed(&self, table: Option<(&str, &str)>) -> Result<Self, Failure> {
         let mut at = self.clone();
         if at.cluster.is_empty() {
             let (client, _) = at.access.connect(None).await?;
-            at.cluster = clusters::for_platform(&client, self.home().as_deref(), database).await?;
+            let (database, target) = table.unzip();
+            at.cluster = clusters::for_platform(&client, self.home().as_deref(), database, target).await?;
         }
         Ok(at)
     }
@@ -90,7 +91,7 @@ pub(super) fn main(args: &Args) -> ExitCode {
 }
 
 async fn report(at: &At, database: &str, target: &str) -> Result<Report, Failure> {
-    let cluster = Cluster::open(&at.completed(Some(database)).await?).await?;
+    let cluster = Cluster::open(&at.completed(Some((database, target))).await?).await?;
     let (found, extension) = find(&cluster, database, target).await?;
     Ok(report::of_extended(cluster.name(), database, target, &found, &extension))
 }

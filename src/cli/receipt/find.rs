@@ -2,8 +2,10 @@
 
 use super::Args;
 use crate::api::{ClusterPublication, table_of_set};
+use crate::cli::clusters;
 use crate::cli::failure::Failure;
 use crate::cli::named::{self, Named};
+use crate::cli::target::reference;
 use crate::receipts::{label, name, publication_annotation, receipt_in};
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::api::ListParams;
@@ -21,12 +23,14 @@ pub(super) async fn receipt(args: &Args) -> Result<Receipt, Failure> {
     let beside = args.platform_namespace.as_deref();
     let one = |document| Receipt::Publication(Box::new(document));
     if let Ok(operation) = Digest::try_from(args.name.clone()) {
-        return of_operation(&client, beside.unwrap_or(&namespace), operation).await.map(one);
+        let look = async |platform: &str| of_operation(&client, platform, operation).await;
+        return beside_the_cluster(&client, beside, &namespace, look).await.map(one);
     }
+    let of_deleted = async |platform: &str| of_nobody(&client, platform, (&namespace, &args.name)).await;
     let found = match named::find(&client, &namespace, &args.name).await? {
         Some(found) => found,
         // The name of a deleted publication goes before that of a table.
-        None => match of_nobody(&client, beside.unwrap_or(&namespace), (&namespace, &args.name)).await {
+        None => match beside_the_cluster(&client, beside, &namespace, of_deleted).await {
             Err(error) if named::may_be_a_table(&args.name) => {
                 let mut own =
                     named::of_table(&client, &namespace, |it| it.name() == args.name).await?.publications;
@@ -50,6 +54,24 @@ pub(super) async fn receipt(args: &Args) -> Result<Receipt, Failure> {
             }
             Ok(Receipt::Set(SetReceipt::of(tables)))
         }
+    }
+}
+
+/// Looks in the `given` namespace. Without one it looks in the object's, and then in that of the cluster which an author there would get.
+async fn beside_the_cluster<T>(
+    client: &Client,
+    given: Option<&str>,
+    namespace: &str,
+    look: impl AsyncFn(&str) -> Result<T, Failure>,
+) -> Result<T, Failure> {
+    let found = look(given.unwrap_or(namespace)).await;
+    if found.is_ok() || given.is_some() {
+        return found;
+    }
+    let cluster = clusters::for_platform(client, Some(namespace), None, None).await;
+    match cluster.ok().and_then(|it| reference(&it).namespace).filter(|home| home != namespace) {
+        Some(home) => look(&home).await,
+        None => found,
     }
 }
 

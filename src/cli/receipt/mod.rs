@@ -26,7 +26,7 @@ pub struct Args {
     /// Namespace of the object. Defaults to the namespace of the kubeconfig context.
     #[arg(short, long)]
     namespace: Option<String>,
-    /// Namespace of the PublicationCluster, which holds the receipts. Use it when the object was deleted.
+    /// Namespace of the PublicationCluster, which holds the receipts. Needed only if the object was deleted and several clusters fit.
     #[arg(long)]
     platform_namespace: Option<String>,
     /// Output format. `json` prints the document that verify-receipt reads.

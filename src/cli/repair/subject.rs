@@ -74,8 +74,8 @@ async fn table(args: &Args, client: &Client, cluster: Option<String>) -> Result<
     let cluster = match cluster {
         Some(cluster) => cluster,
         None => {
-            clusters::for_platform(client, stated(args.namespace.as_ref()).as_deref(), Some(&database))
-                .await?
+            let namespace = stated(args.namespace.as_ref());
+            clusters::for_platform(client, namespace.as_deref(), Some(&database), Some(&target)).await?
         }
     };
     Ok(Table { cluster, database, target })

@@ -8,6 +8,7 @@ use crate::stage::{SOON, Stage, expect};
 use publication_e2e::error::Context;
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::PLATFORM;
+use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::{Result, paths};
 use serde_json::{Value, json};
 use std::path::Path;
@@ -16,6 +17,7 @@ use tokio::process::Command;
 
 pub const CASES: &[Case] = &[
     case("spellings_find_the_cluster", ONE_SERVER, |s| Box::pin(cluster(s))),
+    case("spellings_find_the_cluster_of_an_author", ONE_SERVER, |s| Box::pin(cluster_of_an_author(s))),
     case("spellings_approve_a_rebuild", ONE_SERVER, |s| Box::pin(approval(s))),
     case("spellings_backfill_and_rebalance", TWO_BY_ONE, |s| Box::pin(backfill_and_rebalance(s))),
 ];
@@ -94,8 +96,9 @@ async fn cluster(s: &mut Stage) -> Result<()> {
         let choose = "Pass --cluster platform/analytics or --cluster platform/second";
         without_login.run(rebuild, 1, choose).await?;
         admin.run(&publish.replace("orders", "items"), 1, choose).await?;
-        admin.run("inspect {db}.orders", 3, choose).await?;
+        admin.run("inspect {db}.items", 3, choose).await?;
         // This table's publication names its cluster.
+        admin.run("inspect {db}.orders", 0, "platform/analytics").await?;
         admin.run(publish, 0, "Succeeded").await
     };
     let with_two = with_two.await;
@@ -111,6 +114,38 @@ async fn cluster(s: &mut Stage) -> Result<()> {
     admin.run("repair {db}.events --finish", 1, "{db}.events has no Keeper record").await?;
     admin.run("adjudicate {db}.events --decision Committed --reason none", 3, "nothing to decide").await?;
     admin.run("reclaim {db}.events", 3, "there is no TablePlacement").await.map(drop)
+}
+
+/// The platform team's commands find the cluster that `publish` finds in the same namespace.
+async fn cluster_of_an_author(s: &mut Stage) -> Result<()> {
+    let admin = User::administrator(s).await?;
+    admin.run("doctor", 0, "platform/analytics").await?;
+    admin.run("grants", 0, "GRANT").await?;
+    admin.run("publish {db}.orders --query SELECT(1)id --order-by id", 0, "Succeeded").await?;
+    let (plane, space) = (&s.env.control_plane, s.database.as_str());
+    let field = async |path: &str| {
+        plane.kubectl(["get", "cpub", "-n", space, "-o", &format!("jsonpath={{.items[0].{path}}}")]).await
+    };
+    let (name, operation) = (field("metadata.name").await?, field("status.operationId").await?);
+
+    // This person may use the platform's namespace, and may not list the clusters of all namespaces.
+    let kubeconfig = Author::new(s, space).await?.kubeconfig;
+    let (account, user) = (format!("{space}:author"), format!("system:serviceaccount:{space}:author"));
+    let binding = ["--clusterrole=cluster-admin", "--serviceaccount", &account, "-n", PLATFORM];
+    plane.kubectl([&["create", "rolebinding", space], binding.as_slice()].concat()).await?;
+    let may_read =
+        || async { Ok(Seen::when(plane.may(&user, "get", "publicationclusters", PLATFORM).await?, "no")) };
+    eventually(SOON, "the role is in effect", may_read).await?;
+    let limited = User { kubeconfig: kubeconfig.as_ref(), ..admin };
+    limited.run("doctor", 0, "platform/analytics").await?;
+    limited.run("inspect {db}.orders", 0, "platform/analytics").await?;
+
+    plane.delete(Kind::Publication, space, &name).await?;
+    plane.wait_gone(Kind::Publication, space, &name, SOON).await?;
+    for deleted in [name, operation] {
+        admin.run(&format!("receipt {deleted}"), 0, "{db}.orders").await?;
+    }
+    Ok(())
 }
 
 async fn approval(s: &mut Stage) -> Result<()> {
