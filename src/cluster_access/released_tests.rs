@@ -2,6 +2,7 @@
 
 use super::{intent, rebuild};
 use crate::api::{ExtendedPublication, PublicationCluster, PublicationPlan, PublicationPrune, TableRebuild};
+use publication_protocol::driver::rebuild::Success;
 use publication_protocol::record::Payload;
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
@@ -15,6 +16,8 @@ const PUBLICATIONS_0_1_4: &str = include_str!("../../tests/fixtures/0.1.4/cluste
 const REBUILDS_0_1_4: &str = include_str!("../../tests/fixtures/0.1.4/tablerebuilds.jsonl");
 const PUBLICATIONS_0_1_5: &str = include_str!("../../tests/fixtures/0.1.5/clusterpublications.jsonl");
 const REBUILDS_0_1_5: &str = include_str!("../../tests/fixtures/0.1.5/tablerebuilds.jsonl");
+const PUBLICATIONS_0_1_6: &str = include_str!("../../tests/fixtures/0.1.6/clusterpublications.jsonl");
+const REBUILDS_0_1_6: &str = include_str!("../../tests/fixtures/0.1.6/tablerebuilds.jsonl");
 
 // proves: A-2
 #[test]
@@ -92,16 +95,49 @@ fn objects_with_the_fields_of_0_1_5_keep_their_operation_ids() {
     assert_ne!(operation_ids_kept(clusters, PUBLICATIONS_0_1_5, records), 0);
 }
 
+// proves: A-2
+#[test]
+fn objects_with_the_fields_of_0_1_6_keep_their_operation_ids() {
+    let clusters = include_str!("../../tests/fixtures/0.1.6/publicationclusters.jsonl");
+    let records = include_str!("../../tests/fixtures/0.1.6/records.jsonl");
+    assert_ne!(operation_ids_kept(clusters, PUBLICATIONS_0_1_6, records), 0);
+}
+
+/// With another digest, a tool that creates such an object again would run it a second time.
+// proves: O-1, Y-20
+#[test]
+fn a_rebuild_that_succeeded_under_0_1_6_is_in_its_list_of_past_rebuilds() {
+    let rows = include_str!("../../tests/fixtures/0.1.6/rebuilds.jsonl").lines();
+    let mut listed = Vec::new();
+    for row in rows.map(|line| serde_json::from_str::<Value>(line).unwrap()) {
+        if row["phase"] == "REBUILD_SUCCEEDED" {
+            listed.extend(serde_json::from_str::<Vec<Success>>(row["payload"].as_str().unwrap()).unwrap());
+        }
+    }
+    let today = |line| {
+        let object: TableRebuild = serde_json::from_str(line).unwrap();
+        let time = object.status.as_ref()?.completion_time.as_ref()?.0.to_string();
+        Some(Success::new(rebuild::digest(&object), object.metadata.uid.clone()?, Some(time)))
+    };
+    let ended = Vec::from_iter(REBUILDS_0_1_6.lines().filter_map(today));
+    assert!(!listed.is_empty() && listed.iter().all(|it| ended.contains(it)), "{listed:?}, {ended:?}");
+}
+
 /// With another name or spec, a rebuild that runs during an upgrade would get a second publication.
 // proves: A-2, O-1
 #[test]
 fn a_released_rebuild_finds_its_publication() {
-    let lines = [PUBLICATIONS_0_1_3, PUBLICATIONS_0_1_4, PUBLICATIONS_0_1_5].into_iter().flat_map(str::lines);
+    let lines = [PUBLICATIONS_0_1_3, PUBLICATIONS_0_1_4, PUBLICATIONS_0_1_5, PUBLICATIONS_0_1_6]
+        .into_iter()
+        .flat_map(str::lines);
     let publications: Vec<Value> = lines.map(|line| serde_json::from_str(line).unwrap()).collect();
     // A rebuild that has found the table unchanged has no publication.
     let switched = REBUILDS_0_1_4.lines().filter(|line| !line.contains(r#""reason":"Unchanged""#));
     // Nor has one that was cancelled at its preview.
-    let begun = REBUILDS_0_1_5.lines().filter(|line| line.contains(r#""publication":"#));
+    let begun = REBUILDS_0_1_5
+        .lines()
+        .chain(REBUILDS_0_1_6.lines())
+        .filter(|line| line.contains(r#""publication":"#));
     for line in REBUILDS_0_1_3.lines().chain(switched).chain(begun) {
         let today = serde_json::to_value(rebuild::publication(&serde_json::from_str(line).unwrap())).unwrap();
         let name = &today["metadata"]["name"];
@@ -136,8 +172,9 @@ fn the_kinds_since_0_1_2_keep_every_field() {
     fn round_trip<T: DeserializeOwned + Serialize>(lines: &str) {
         for line in lines.lines() {
             let typed: T = serde_json::from_str(line).unwrap();
-            // This default is not written back.
-            let stored: Value = serde_json::from_str(&line.replace(r#""suspend":false,"#, "")).unwrap();
+            // These defaults are not written back.
+            let line = line.replace(r#""suspend":false,"#, "").replace(r#""drop":[],"#, "");
+            let stored: Value = serde_json::from_str(&line).unwrap();
             assert_eq!(serde_json::to_value(typed).unwrap(), stored);
         }
     }
@@ -147,4 +184,7 @@ fn the_kinds_since_0_1_2_keep_every_field() {
     round_trip::<TableRebuild>(REBUILDS_0_1_3);
     round_trip::<TableRebuild>(REBUILDS_0_1_4);
     round_trip::<TableRebuild>(REBUILDS_0_1_5);
+    round_trip::<TableRebuild>(REBUILDS_0_1_6);
+    round_trip::<PublicationPlan>(include_str!("../../tests/fixtures/0.1.6/publicationplans.jsonl"));
+    round_trip::<PublicationPrune>(include_str!("../../tests/fixtures/0.1.6/publicationprunes.jsonl"));
 }

@@ -9,6 +9,7 @@ pub const REBUILDS: &str = "0.1.2";
 pub const BACKFILLS: &str = "0.1.3";
 pub const LEDGERS: &str = "0.1.4";
 pub const TAILS: &str = "0.1.5";
+pub const UNIONS: &str = "0.1.6";
 
 pub fn fixture(name: &str) -> String {
     fixture_of(FIRST, name)

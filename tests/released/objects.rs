@@ -1,6 +1,6 @@
 //! Objects of every kind, with their status.
 
-use super::{BACKFILLS, FEATURES, FIRST, LEDGERS, REBUILDS, TAILS, assert_keeps, stored_by, text};
+use super::{BACKFILLS, FEATURES, FIRST, LEDGERS, REBUILDS, TAILS, UNIONS, assert_keeps, stored_by, text};
 use publication_operator::api::{
     ClusterPublication, Extended, ExtendedCluster, ExtendedPublication, ExtendedSet, PublicationApproval,
     PublicationCluster, PublicationVerdict, TablePlacement,
@@ -33,4 +33,10 @@ fn the_types_keep_every_field() {
     round_trip::<ExtendedCluster>(LEDGERS, "publicationclusters");
     round_trip::<ExtendedPublication>(TAILS, "clusterpublications");
     round_trip::<ExtendedCluster>(TAILS, "publicationclusters");
+    round_trip::<ExtendedPublication>(UNIONS, "clusterpublications");
+    round_trip::<ExtendedCluster>(UNIONS, "publicationclusters");
+    round_trip::<Extended<PublicationVerdict>>(UNIONS, "publicationverdicts");
+    round_trip::<ExtendedSet>(UNIONS, "publicationsets");
+    round_trip::<PublicationApproval>(UNIONS, "publicationapprovals");
+    round_trip::<TablePlacement>(UNIONS, "tableplacements");
 }

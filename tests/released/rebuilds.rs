@@ -1,7 +1,7 @@
-//! The rows in which releases 0.1.2 to 0.1.5 kept a rebuild's progress.
+//! The rows in which releases 0.1.2 to 0.1.6 kept a rebuild's progress.
 
 use super::records::raw;
-use super::{BACKFILLS, LEDGERS, REBUILDS, TAILS, assert_keeps, stored_by, text};
+use super::{BACKFILLS, LEDGERS, REBUILDS, TAILS, UNIONS, assert_keeps, stored_by, text};
 use publication_protocol::record::RawRow;
 use publication_protocol::record::rebuild::Rebuild;
 use serde_json::Value;
@@ -14,11 +14,11 @@ fn opened(release: &str) -> Vec<(RawRow, Rebuild)> {
         assert_eq!(<&str>::from(rebuild.stage), row.phase);
         (row, rebuild)
     };
-    // The turn row only says which rebuild may pause.
+    // The turn row only says which rebuild may pause, and the other one lists past rebuilds.
     stored_by(release, "rebuilds")
         .iter()
         .map(raw)
-        .filter(|row| row.phase != "REBUILD_TURN")
+        .filter(|row| !["REBUILD_TURN", "REBUILD_SUCCEEDED"].contains(&row.phase.as_str()))
         .map(open)
         .collect()
 }
@@ -112,6 +112,21 @@ fn tails_a_filter_and_the_hash_of_a_dictionary_are_written_back_unchanged() {
     let partitions =
         by_kind["rebalance"].iter().filter_map(|record| record["groups"][0]["copied"].as_object());
     assert!(partitions.flatten().any(|(_, numbers)| numbers.as_array().unwrap().len() > 6));
+}
+
+// proves: O-1, Y-21
+#[test]
+fn a_union_of_copies_in_any_stage_is_written_back_unchanged() {
+    let mut stages = BTreeSet::new();
+    for (row, rebuild) in opened(UNIONS) {
+        assert_eq!(serde_json::to_string(&rebuild).unwrap(), row.payload);
+        let kept = serde_json::to_value(rebuild).unwrap();
+        if kept["replicates"] == true && kept["union"] == true {
+            assert_eq!(kept["groups"].as_array().unwrap().len(), 2, "one group for each copy: {row:?}");
+            stages.insert(row.phase);
+        }
+    }
+    assert_eq!(stages.len(), 7, "{stages:?}");
 }
 
 /// Only since 0.1.5 may a record be longer than ClickHouse's default `max_query_size`.

@@ -26,8 +26,18 @@ pub struct Upgrade {
     pub first_rows: String,
 }
 
-fn first_rows() -> String {
-    format!("SELECT count(), sum(cityHash64(id, user_id, at)) FROM {TABLE} WHERE id < {FIRST_ID}")
+fn first_rows(table: &str) -> String {
+    format!("SELECT count(), sum(cityHash64(id, user_id, at)) FROM {table} WHERE id < {FIRST_ID}")
+}
+
+/// The released operator, a user for its rebuilds, and the clients' empty table with this engine.
+async fn with_table(engine: &str) -> Environment {
+    let env = start_released().await;
+    env.cluster.create_database("shop").await.unwrap();
+    allow_rebuilds_with(&env, &paths::released_operator().unwrap()).await.unwrap();
+    let table = format!("({EVENTS}) ENGINE = {engine} PARTITION BY toYYYYMM(at) ORDER BY id");
+    env.cluster.create_table("shop", "events", &table).await.unwrap();
+    env
 }
 
 /// This fault for a statement that copies a chunk.
@@ -68,15 +78,26 @@ pub fn assert_compared_today(env: &Environment, status: &Value) {
 
 impl Upgrade {
     pub async fn start(target: &'static str) -> Self {
-        let env = start_released().await;
-        let cluster = &env.cluster;
-        cluster.create_database("shop").await.unwrap();
-        allow_rebuilds_with(&env, &paths::released_operator().unwrap()).await.unwrap();
-        let table = format!("({EVENTS}) ENGINE = {SHARDED} PARTITION BY toYYYYMM(at) ORDER BY id");
-        cluster.create_table("shop", "events", &table).await.unwrap();
-        cluster.sql(0, &format!("INSERT INTO {TABLE} {}", events(ROWS))).await.unwrap();
-        let first_rows = cluster.sql(0, &first_rows()).await.unwrap();
-        let on_each = cluster.members.iter().map(|member| Writer {
+        let env = with_table(SHARDED).await;
+        env.cluster.sql(0, &format!("INSERT INTO {TABLE} {}", events(ROWS))).await.unwrap();
+        let first_rows = env.cluster.sql(0, &first_rows(TABLE)).await.unwrap();
+        Self::with_writers(env, target, first_rows).await
+    }
+
+    /// The same with a plain table, of whose first rows each server has one half.
+    pub async fn start_with_copies(target: &'static str) -> Self {
+        let env = with_table("MergeTree").await;
+        for member in 0..2 {
+            let half = format!("INSERT INTO {TABLE} {} WHERE number % 2 = {member}", events(ROWS));
+            env.cluster.sql(member, &half).await.unwrap();
+        }
+        let of_both = first_rows(&format!("clusterAllReplicas(main, {TABLE})"));
+        let first_rows = env.cluster.sql(0, &of_both).await.unwrap();
+        Self::with_writers(env, target, first_rows).await
+    }
+
+    async fn with_writers(env: Environment, target: &'static str, first_rows: String) -> Self {
+        let on_each = env.cluster.members.iter().map(|member| Writer {
             client: member.client(),
             table: TABLE.to_owned(),
             settings: &[],
@@ -91,7 +112,9 @@ impl Upgrade {
         spec["clusterRef"] = json!({"name": CLUSTER_OBJECT, "namespace": PLATFORM});
         spec["database"] = json!("shop");
         spec["target"] = json!(self.target);
-        spec["candidate"] = json!(format!("{}__pub_new", self.target));
+        if spec.get("replicate").is_none() {
+            spec["candidate"] = json!(format!("{}__pub_new", self.target));
+        }
         spec["maxPauseSeconds"] = json!(60);
         let rebuild = json!({
             "apiVersion": "clickhouse.dpone.dev/v1alpha1", "kind": "TableRebuild",
@@ -121,7 +144,7 @@ impl Upgrade {
         writers.stop().await.unwrap().exactly_once(&env.cluster, TABLE).await.unwrap();
         for member in &env.cluster.members {
             let same = eventually(SOON, "the first rows", || async {
-                let found = member.sql(&first_rows()).await?;
+                let found = member.sql(&first_rows(TABLE)).await?;
                 Ok(Seen::when(found == wanted, found))
             });
             same.await.unwrap();

@@ -8,6 +8,7 @@ mod filter;
 mod in_flight;
 mod phases;
 mod rebuild;
+mod replicate;
 
 use phases::STOPS;
 use publication_e2e::ddl::count_kind;

@@ -1,6 +1,6 @@
 //! Today's CRDs keep the objects of each release.
 
-use super::{BACKFILLS, FEATURES, FIRST, LEDGERS, REBUILDS, TAILS, assert_keeps, stored_by, text};
+use super::{BACKFILLS, FEATURES, FIRST, LEDGERS, REBUILDS, TAILS, UNIONS, assert_keeps, stored_by, text};
 use kube::api::{Patch, PatchParams};
 use publication_e2e::kubernetes::{ChartInstall, ControlPlane, Kind};
 use publication_e2e::manifests::namespace;
@@ -45,6 +45,8 @@ async fn the_crds_accept_every_object_and_prune_nothing() {
         (BACKFILLS, &of_rebuilds[..3]),
         (LEDGERS, &of_rebuilds[..3]),
         (TAILS, &of_rebuilds[..3]),
+        (UNIONS, &kinds[..]),
+        (UNIONS, &of_rebuilds[2..]),
     ];
     for (release, kinds) in releases {
         for (kind, file) in kinds {
