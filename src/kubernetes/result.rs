@@ -1,10 +1,11 @@
 //! Keeps an object that has finished from running again when a backup is restored (H-4).
 //!
 //! A restored object has a new UID and no status, but it keeps its annotations. So one annotation has the object's UID, its name,
-//! a digest of its spec and the main fields of its final status. An object of that name with another UID gets that status back, and does nothing else.
+//! digests of its spec and the main fields of its final status. An object of that name with another UID gets that status back, and does nothing else.
 
 use super::writes::{patch_metadata, write_status};
 use super::written::Written;
+use crate::api::TableRebuild;
 use kube::core::NamespaceResourceScope;
 use kube::{Client, Resource, ResourceExt};
 use publication_protocol::types::canonical::Digest;
@@ -41,6 +42,9 @@ const FIELDS: [&str; 21] = [
     "uuids",
     "state",
 ];
+/// The fields of a TableRebuild's spec that can change. The spec of every other kind with a result is immutable.
+const MUTABLE: [&str; 7] =
+    ["suspend", "cutover", "maxPauseSeconds", "maxBytesPerSecond", "maxChunkRows", "maxThreads", "accept"];
 const CONDITIONS: [&str; 5] = ["Ready", "Stalled", "Succeeded", "Applied", "Refused"];
 /// All annotations of an object share 256 KiB, so a larger result loses its lists.
 const BYTES_MAX: usize = 32 << 10;
@@ -50,10 +54,28 @@ const RESTORED: &str = "restored from a backup, and not run again";
 struct Note {
     uid: String,
     name: String,
+    /// The digest of the whole spec at that time.
     spec: String,
+    /// The digest of the spec's immutable fields, if that is another one. Release 0.1.6 neither writes nor reads it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    immutable: Option<String>,
     /// It is missing while a TableRebuild runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     status: Option<Value>,
+}
+
+impl Note {
+    fn immutable(&self) -> &str {
+        self.immutable.as_deref().unwrap_or(&self.spec)
+    }
+
+    fn is_about(&self, object: &impl Serialize) -> bool {
+        self.immutable() == digest_of_immutable(object) || self.spec == digest_of_spec(object)
+    }
+
+    fn annotation(&self) -> Value {
+        json!({RESULT_ANNOTATION: json!(self).to_string()})
+    }
 }
 
 /// A spec that an earlier release has noted must keep its digest, so a new field must be left out while it has its default.
@@ -61,6 +83,19 @@ fn digest_of_spec(object: &impl Serialize) -> String {
     let mut spec = json!(object)["spec"].take();
     spec.sort_all_objects();
     Digest::of_bytes(spec.to_string().as_bytes()).short()
+}
+
+fn digest_of_immutable(object: &impl Serialize) -> String {
+    let mut object = json!(object);
+    if object["kind"] == *TableRebuild::kind(&())
+        && let Some(spec) = object["spec"].as_object_mut()
+    {
+        spec.retain(|field, _| !MUTABLE.contains(&field.as_str()));
+        if let Some(backfill) = spec.get_mut("backfill").and_then(Value::as_object_mut) {
+            backfill.remove("keepPartitions");
+        }
+    }
+    digest_of_spec(&object)
 }
 
 /// A copy under another name is a new request, so its annotation does not count.
@@ -89,13 +124,34 @@ pub(crate) fn annotations(object: &(impl ResourceExt + Serialize), status: Optio
     if is_noted {
         return json!({});
     }
+    let spec = digest_of_spec(object);
     let note = Note {
         uid: object.uid().unwrap_or_default(),
         name: object.name_any(),
-        spec: digest_of_spec(object),
+        immutable: Some(digest_of_immutable(object)).filter(|it| *it != spec),
+        spec,
         status: status.map(summary),
     };
-    json!({RESULT_ANNOTATION: json!(note).to_string()})
+    note.annotation()
+}
+
+/// The annotation to write if the object's result is its own, but would not match it after a change of a mutable field.
+fn completed(object: &(impl ResourceExt + Serialize)) -> Option<Value> {
+    let (note, immutable) = (note(object)?, digest_of_immutable(object));
+    let is_own = !is_restored(object) || note.is_about(object);
+    (is_own && note.immutable() != immutable)
+        .then(|| Note { immutable: Some(immutable), ..note }.annotation())
+}
+
+/// Adds the digest of the immutable fields to an annotation that release 0.1.6 has written.
+pub(crate) async fn complete(client: &Client, object: &TableRebuild) -> kube::Result<()> {
+    let Some(annotations) = completed(object).filter(|_| object.meta().deletion_timestamp.is_none()) else {
+        return Ok(());
+    };
+    match patch_metadata(client, object, json!({"annotations": annotations})).await {
+        Err(kube::Error::Api(status)) if status.code == 404 => Ok(()),
+        patched => patched.map(drop),
+    }
 }
 
 /// Annotates an object that has finished with this status and has no finalizer to remove.
@@ -120,11 +176,11 @@ where
     K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>,
     K: Clone + Serialize + DeserializeOwned + Debug,
 {
-    let Some(Note { spec, status: Some(earlier), .. }) = earlier_note(object) else { return Ok(false) };
+    let Some(note @ Note { status: Some(earlier), .. }) = &earlier_note(object) else { return Ok(false) };
     if !json!(object)["status"].is_null() {
         return Ok(false);
     }
-    let status = if spec == digest_of_spec(object) { restored(&earlier) } else { refused(&earlier) };
+    let status = if note.is_about(object) { restored(earlier) } else { refused(earlier) };
     let status = of_generation(status, object.meta().generation);
     written.note(&write_status(client, object, &status, object.resource_version()).await?);
     tracing::info!("the object was {RESTORED}");
@@ -218,6 +274,65 @@ mod tests {
         assert_eq!(seen("a", "2", &running), (true, false));
         assert_eq!(seen("b", "2", &finished), (false, false));
         assert_eq!(annotations(&object("a", "2", &running), None), json!({}), "it stays a restored one");
+    }
+
+    /// The stored objects that have a result in their annotation. Each must match it, and get its status back from it.
+    fn with_results<K: ResourceExt + Serialize + DeserializeOwned>(lines: &str) -> Vec<K> {
+        let objects = lines.lines().map(|line| serde_json::from_str::<K>(line).unwrap());
+        let finished = Vec::from_iter(objects.filter(has_result));
+        assert!(!finished.is_empty(), "{lines}");
+        for object in &finished {
+            let note = note(object).unwrap();
+            assert!(note.is_about(object), "{}", object.name_any());
+            assert_eq!(note.status.as_ref().map(summary), note.status, "{}", object.name_any());
+        }
+        finished
+    }
+
+    // proves: H-4, O-1
+    #[test]
+    fn the_annotations_of_0_1_6_match_their_objects() {
+        use crate::api::{ExtendedPublication, ExtendedSet, ExtendedVerdict, PublicationPrune};
+        with_results::<ExtendedPublication>(include_str!(
+            "../../tests/fixtures/0.1.6/clusterpublications.jsonl"
+        ));
+        with_results::<ExtendedSet>(include_str!("../../tests/fixtures/0.1.6/publicationsets.jsonl"));
+        with_results::<ExtendedVerdict>(include_str!("../../tests/fixtures/0.1.6/publicationverdicts.jsonl"));
+        with_results::<PublicationPrune>(include_str!("../../tests/fixtures/0.1.6/publicationprunes.jsonl"));
+        for mut rebuild in
+            with_results::<TableRebuild>(include_str!("../../tests/fixtures/0.1.6/tablerebuilds.jsonl"))
+        {
+            // The object is edited before today's operator completes its annotation, and again as a restored copy.
+            rebuild.spec.max_threads = Some(7);
+            rebuild.metadata.annotations = serde_json::from_value(completed(&rebuild).unwrap()).unwrap();
+            rebuild.metadata.uid = Some("restored".to_owned());
+            rebuild.spec.max_threads = Some(8);
+            assert!(note(&rebuild).unwrap().is_about(&rebuild));
+            rebuild.spec.target = "another".to_owned();
+            assert!(!note(&rebuild).unwrap().is_about(&rebuild) && completed(&rebuild).is_none());
+        }
+    }
+
+    // proves: H-4
+    #[test]
+    fn the_crds_let_exactly_the_mutable_fields_change() {
+        let spec_of = |kind: &str| {
+            let crds = crate::api::crds().unwrap();
+            let crd = json!(crds.iter().find(|it| it.spec.names.kind == kind).unwrap());
+            crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"].clone()
+        };
+        let rules = |schema: &Value| schema["x-kubernetes-validations"].to_string();
+        let is_frozen = |schema: &Value| rules(schema).contains(r#""self == oldSelf""#);
+        for kind in ["ClusterPublication", "PublicationSet", "PublicationVerdict", "PublicationPrune"] {
+            assert!(is_frozen(&spec_of(kind)), "{kind}");
+        }
+        let spec = spec_of("TableRebuild");
+        for (field, schema) in spec["properties"].as_object().unwrap() {
+            let is_immutable = is_frozen(schema) || rules(&spec).contains(&format!("oldSelf.{field}"));
+            assert_eq!(MUTABLE.contains(&field.as_str()), !is_immutable, "{field}");
+        }
+        let of_backfill = spec["properties"]["backfill"]["properties"].as_object().unwrap();
+        assert_eq!(Vec::from_iter(of_backfill.keys()), ["keepPartitions"]);
     }
 
     // proves: H-4

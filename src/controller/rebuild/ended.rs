@@ -31,6 +31,8 @@ pub(super) async fn let_go(object: &TableRebuild, ctx: &Context) -> kube::Result
     if has_finalizer(object) || !(has_result || object.metadata.deletion_timestamp.is_some()) {
         let version = Version::of(object, &shared.caches.written);
         set_finalizer(&shared.client, object, Finalizer::Conclude, &version).await?;
+    } else {
+        result::complete(&shared.client, object).await?;
     }
     Ok(Action::await_change())
 }

@@ -4,7 +4,7 @@ use super::restored::rebuild;
 use crate::case::{Case, case};
 use crate::checks::expect_in;
 use crate::looks::{TARGET, text, truth};
-use crate::rollback::{keep, named};
+use crate::rollback::{keep, named, publish};
 use crate::shapes::ONE_SERVER;
 use crate::stage::{SOON, SPACE, Stage, expect};
 use publication_e2e::Result;
@@ -12,6 +12,7 @@ use publication_e2e::error::Context;
 use publication_e2e::interruption::Interruption::ErrorOn;
 use publication_e2e::kubernetes::{GROUP, Kind};
 use publication_e2e::manifests::{self, CLUSTER_OBJECT, PLATFORM, Publication};
+use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::proxy::{Fault, Rule, StatementKind};
 use serde_json::{Value, json};
 
@@ -21,6 +22,8 @@ pub const CASES: &[Case] = &[
     case("restored_backfill_does_not_run_again", ONE_SERVER, |s| Box::pin(finished_backfill(s))),
     case("restored_objects_of_every_kind", 2, |s| Box::pin(every_kind(s))),
     case("restored_rebuild_in_the_middle_of_its_switch", 2, |s| Box::pin(during_the_switch(s))),
+    case("restored_after_a_change_of_threads", ONE_SERVER, |s| Box::pin(other_threads(s))),
+    case("restored_etcd_is_noticed", ONE_SERVER, |s| Box::pin(etcd_snapshot(s))),
 ];
 
 const KINDS: [(&str, Kind); 9] = [
@@ -135,6 +138,71 @@ async fn finished_rebuild(s: &mut Stage, is_backed_up_at_its_end: bool) -> Resul
     s.env.apply(&defined(s, &s.database, &spec)).await?;
     s.rebuild_is("outcome", "Succeeded").await?;
     s.everywhere_gives(ROWS, "10").await
+}
+
+/// Some fields of a TableRebuild can change after its end.
+// proves: H-4
+async fn other_threads(s: &mut Stage) -> Result<()> {
+    const RESULT: &str = "clickhouse.dpone.dev/result";
+    allow_definitions(s).await?;
+    s.merge_tree("events", "id UInt64, day Date", "", "ORDER BY id").await?;
+    s.on_first("INSERT INTO {db}.events SELECT number, today() FROM numbers(10)").await?;
+    s.env
+        .apply(&defined(s, &s.database, &json!({"definition": {"orderBy": "day"}, "maxThreads": 2})))
+        .await?;
+    let first = concluded(s, Kind::Rebuild, &s.database).await?;
+    let tables = s.tables_of(0).await?;
+    let shows_its_result = async |backup: &[Value]| {
+        s.cancel_rebuild().await?;
+        restore(s, backup).await?;
+        let again = concluded(s, Kind::Rebuild, &s.database).await?;
+        let result = (text(&again["outcome"]), &again["retainedTable"]);
+        expect(&again.to_string(), &result, &("Succeeded", &first["retainedTable"]))
+    };
+    let back_up_rebuilds = || back_up(s, &["tablerebuilds", "-n", SPACE]);
+    let mut of_release = back_up_rebuilds().await?;
+    s.change_rebuild(json!({"maxThreads": 3, "maxPauseSeconds": null, "accept": ["LostHistory"]})).await?;
+    shows_its_result(&back_up_rebuilds().await?).await?;
+
+    // Release 0.1.6 noted only the digest of the whole spec. The operator adds the other one.
+    let annotation = &mut of_release[0]["metadata"]["annotations"][RESULT];
+    let whole = annotation.clone();
+    let mut note: Value = serde_json::from_str(text(annotation)).context("the annotation")?;
+    note.as_object_mut().unwrap().remove("immutable").context("the digest of the immutable fields")?;
+    *annotation = note.to_string().into();
+    shows_its_result(&of_release).await?;
+    let is_whole = |it: &Value| (it["metadata"]["annotations"][RESULT] == whole).then_some(());
+    s.env.wait_for(Kind::Rebuild, SPACE, &s.database, SOON, "both digests", is_whole).await?;
+    s.change_rebuild(json!({"maxThreads": 5})).await?;
+    shows_its_result(&back_up_rebuilds().await?).await?;
+    s.expect_tables(&[tables]).await
+}
+
+/// The operator keeps running while etcd goes back to a snapshot, in which a publication has not finished yet.
+// proves: H-2
+async fn etcd_snapshot(s: &mut Stage) -> Result<()> {
+    s.spoilt = true;
+    let waiting = short_of_a_row(s, "waiting", "waiting").await?;
+    s.env.publish(&waiting).await?;
+    s.wait("waiting", "an error", |it| it["status"]["error"].is_object().then_some(())).await?;
+    s.env.control_plane.snapshot_etcd().await?;
+    // Resource versions move on further than the rest of the case can take them.
+    for round in 0..300 {
+        let label = json!({"name": SPACE, "labels": {"round": round.to_string()}});
+        s.env.apply(&json!({"apiVersion": "v1", "kind": "Namespace", "metadata": label})).await?;
+    }
+    add_the_row(s, "waiting").await?;
+    concluded(s, Kind::Publication, "waiting").await?;
+
+    s.env.control_plane.restore_etcd().await?;
+    let listed =
+        || async { s.env.control_plane.object(Kind::Publication, SPACE, "waiting").await.map(Seen::Done) };
+    eventually(SOON, "the API server serves our kinds", listed).await?;
+    publish(s, 5, json!({})).await?;
+    s.everywhere_gives("SELECT count() FROM {db}.orders", "5").await?;
+    expect("outcome", &text(&concluded(s, Kind::Publication, "waiting").await?["outcome"]), &"Succeeded")?;
+    s.everywhere_gives("SELECT count() FROM {db}.waiting", "5").await?;
+    expect("statements that published a table", &s.entries("RENAME").await?, &2)
 }
 
 // proves: H-4
