@@ -5,7 +5,7 @@ use super::refused_macro;
 use crate::observation::generation::{GenerationIdentity, TableFact};
 use crate::observation::inventory::Inventory;
 use crate::observation::members::MembersAnswer;
-use crate::record::{Ending, FullSlot, Recent};
+use crate::record::{Ending, FullSlot, Recent, Retained};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::{CANDIDATE_INFIX, Names, PARTITION_INFIX, REPAIR_INFIX};
@@ -181,6 +181,38 @@ impl Leftover {
             return Err(kept(format!(
                 "the target has had {SINCE_PUBLICATION_MAX} operations since its last publication; publish it first"
             )));
+        }
+        Ok(())
+    }
+
+    /// Whether this retired table is a copy that new servers have brought along of a table that the operator has dropped. An
+    /// installer makes such a copy if the DROP runs before the server is in the cluster.
+    pub(crate) fn check_brought_along(
+        &self,
+        identities: &[Option<GenerationIdentity>],
+        are_new: &[bool],
+        FullSlot { record, version }: &FullSlot,
+    ) -> Result<(), Finding> {
+        let mut on_older = identities.iter().zip(are_new).filter(|(_, is_new)| !**is_new).peekable();
+        if on_older.peek().is_none() || on_older.any(|(table, _)| table.is_some()) {
+            return Err(kept("a server that is not new has it"));
+        }
+        let tables = || identities.iter().flatten();
+        let is_it = |known: &GenerationIdentity| {
+            tables().any(|table| table.uuid == known.uuid || table.replicates_with(known))
+        };
+        let (bound, history) = (record.tables(), record.recent_with_self(*version));
+        let is_retained =
+            |old: &Retained| old.name == self.names.candidate || old.identities.iter().flatten().any(is_it);
+        if record.generations().iter().any(is_retained) || bound.iter().any(|own| is_it(&own.desired)) {
+            return Err(kept("it is a retained table, or the live one"));
+        }
+        let was_live = |table: &GenerationIdentity| {
+            bound.iter().filter_map(|own| own.predecessor.as_ref()).any(|old| old.uuid == table.uuid)
+                || history.iter().any(|it| it.ending == Ending::Completed && it.desired == table.digest())
+        };
+        if !tables().all(was_live) {
+            return Err(kept("the target's Keeper record does not have it as an earlier table"));
         }
         Ok(())
     }

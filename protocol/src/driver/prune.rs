@@ -9,7 +9,7 @@ use super::moves::PlannedMove;
 use super::ports::{Catalog, ControlTable, Environment};
 use super::publication::read_record;
 use super::upkeep::intent;
-use super::verdict::SlotName;
+use super::verdict::{SlotName, agreed_row};
 use crate::admission::inventory;
 use crate::admission::leftover::{Leftover, Mention, kept};
 use crate::admission::preflight::{Subject, leftover as preflight};
@@ -17,7 +17,7 @@ use crate::authority::control_table::{bound_to, record_format};
 use crate::authority::{Now, Write};
 use crate::observation::database::{DatabaseAsk, LogEntries, is_replicated};
 use crate::observation::generation::GenerationIdentity;
-use crate::observation::inventory::Inventory;
+use crate::observation::inventory::{Inventory, Member};
 use crate::observation::members::{MembersAsk, Scope};
 use crate::record::{Destination, Extension, FullRecord, FullSlot, Owner, Retained, v2};
 use crate::types::canonical::{Canonical, Digest};
@@ -27,6 +27,7 @@ use crate::types::identity::{Names, Random, RootId, ServerUuid};
 use crate::types::limits::{Deadlines, RETAINED_MAX};
 use crate::types::phase::Phase;
 use crate::types::rule::Rule;
+use crate::verdict::follow::{Followed, MEMBERSHIP_KEY};
 
 /// The pruning of one cluster's candidates.
 #[derive(Debug)]
@@ -70,10 +71,24 @@ impl<C: ControlTable, K: Catalog, E: Environment> Pruner<'_, C, K, E> {
     /// # Errors
     /// Why the table is kept. A finding that waits may pass by itself.
     pub async fn examine(&self, table: &Leftover, mentions: &[Mention]) -> Result<Prunable, Finding> {
-        let names = &table.names;
         table.check_unwanted(mentions, self.min_age_seconds)?;
-        self.check_no_target(names).await?;
+        self.check_no_target(&table.names).await?;
+        self.plan(table, None).await
+    }
 
+    /// The same for a table with a retired name, which new servers may have brought along.
+    ///
+    /// # Errors
+    /// Why the table is kept. A finding that waits may pass by itself.
+    #[doc(hidden)]
+    pub async fn examine_retired(&self, table: &Leftover) -> Result<Prunable, Finding> {
+        let read = self.control.read_all(MEMBERSHIP_KEY).await;
+        self.plan(table, Some(&Followed::of(agreed_row(self.root, &read)?))).await
+    }
+
+    /// A retired table comes with the history of the cluster's servers, and a candidate without.
+    async fn plan(&self, table: &Leftover, followed: Option<&Followed>) -> Result<Prunable, Finding> {
+        let names = &table.names;
         // The record is read before the tables, so the CAS fails if any operation has touched them since.
         let intent = self.intent(names, &names.target);
         let read = read_record(&intent, &self.control.read_all(&intent.key().to_string()).await, 0)?;
@@ -101,8 +116,19 @@ impl<C: ControlTable, K: Catalog, E: Environment> Pruner<'_, C, K, E> {
             None
         };
         let identities = table.identities(&cluster, &answer)?;
-        if let Some(slot) = &over {
-            table.check_unrecorded(&identities, slot, &self.owner.kube_uid)?;
+        match (&over, followed) {
+            (None, None) => {}
+            (Some(slot), None) => table.check_unrecorded(&identities, slot, &self.owner.kube_uid)?,
+            (None, Some(_)) => return Err(kept("its target has no Keeper record")),
+            (Some(slot), Some(followed)) => {
+                let is_new =
+                    |it: &Member| followed.joined_ms(&it.server_uuid, self.environment.now()).is_some();
+                table.check_brought_along(
+                    &identities,
+                    &Vec::from_iter(cluster.members.iter().map(is_new)),
+                    slot,
+                )?;
+            }
         }
         let (Some(any), Some(subject)) = (
             identities.iter().flatten().next().cloned(),

@@ -6,6 +6,7 @@ use publication_protocol::admission::preflight::{Definition, MemberFacts};
 use publication_protocol::driver::prune::Pruner;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::types::finding::Finding;
+use publication_protocol::verdict::follow::MEMBERSHIP_KEY;
 use std::pin::Pin;
 
 const LEFT: &str = "t__pub_left";
@@ -184,6 +185,55 @@ fn a_table_that_the_record_knows_is_kept() {
     assert_kept(&world, leftover(CANDIDATE, LEFT_ID), &[], "record names it");
     put(&world, LEFT, LEFT_ID);
     assert_kept(&world, leftover(LEFT, LEFT_ID), &[], "publish it first");
+}
+
+/// Notes in the control table that the second replica has joined just now.
+fn note_a_new_server(world: &World) {
+    let mut inner = world.lock();
+    let noted =
+        |members| serde_json::json!({"atMs": inner.now.wall_ms, "inventory": build::inventory(members)});
+    let payload = serde_json::json!([noted(1), noted(2)]).to_string();
+    let mut row = inner.slot.last().expect("a record").clone();
+    (row.row.target_key, row.row.payload) = (MEMBERSHIP_KEY.to_owned(), payload);
+    inner.others.insert(MEMBERSHIP_KEY.to_owned(), vec![row]);
+}
+
+/// These replicas get the generation under a retired name. Gives the reason if it is kept.
+fn drop_retired(world: &World, generation: u64, members: &[usize]) -> Result<(), String> {
+    let mut table = leftover(LEFT, generation);
+    table.names.candidate = build::RETIRED.to_owned();
+    for (at, member) in world.lock().members.iter_mut().enumerate() {
+        member.tables.remove(build::RETIRED);
+        member.tables.extend(members.contains(&at).then(|| (build::RETIRED.to_owned(), generation)));
+    }
+    let worker = Worker::new(world);
+    let pruner = pruner(&worker, &worker);
+    let prunable = block_on(pruner.examine_retired(&table)).map_err(|why| why.message)?;
+    block_on(pruner.take(&prunable)).expect("a free record");
+    assert_eq!(keep_up(world, &[]).end, End::Succeeded);
+    Ok(())
+}
+
+// proves: X-3
+#[test]
+fn a_retired_table_is_dropped_only_as_a_new_servers_copy_of_an_earlier_table() {
+    let is_kept = |world: &World, generation, members: &[usize], words: &str| {
+        let why = drop_retired(world, generation, members).expect_err(words);
+        assert!(why.contains(words), "{why}");
+    };
+    let (retains, _) = retaining();
+    note_a_new_server(&retains);
+    is_kept(&retains, OLD, &[1], "a retained table");
+
+    let world = world();
+    assert_eq!(run(&world, &build::intent(), &Retention::default()).end, End::Succeeded);
+    is_kept(&world, OLD, &[1], "not new");
+    note_a_new_server(&world);
+    is_kept(&world, OLD, &[0, 1], "not new");
+    is_kept(&world, NEW, &[1], "the live one");
+    is_kept(&world, ALIEN, &[1], "as an earlier table");
+    assert_eq!(drop_retired(&world, OLD, &[1]), Ok(()));
+    assert_tables(&world, NEW, &[]);
 }
 
 /// The second replica reports something more.

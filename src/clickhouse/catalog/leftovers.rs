@@ -24,6 +24,7 @@ rows! {
     RetiredRow of "system.tables" {
         database: String,
         name: String,
+        id: String,
     }
 }
 
@@ -59,10 +60,15 @@ pub(crate) async fn requested(connection: &Connection, table: &str) -> Result<BT
     Ok(rows.into_iter().map(|row| row.name).collect())
 }
 
-/// Database and name, from any replica.
-pub(crate) async fn retired(connection: &Connection) -> Result<BTreeSet<(String, String)>, Finding> {
-    let rows = everywhere::<RetiredRow>(connection, &sql::retired().here()).await?;
-    Ok(rows.into_iter().map(|row| (row.database, row.name)).collect())
+/// The UUIDs that each database and name has on the replicas.
+pub(crate) async fn retired(
+    connection: &Connection,
+) -> Result<BTreeMap<(String, String), BTreeSet<String>>, Finding> {
+    let mut found = BTreeMap::<_, BTreeSet<_>>::new();
+    for row in everywhere::<RetiredRow>(connection, &sql::retired().here()).await? {
+        found.entry((row.database, row.name)).or_default().insert(row.id);
+    }
+    Ok(found)
 }
 
 async fn everywhere<T: RowOwned + RowRead + Read>(

@@ -30,8 +30,8 @@ pub(in crate::clickhouse) fn tables(database: &str) -> Inner {
 /// R-5: the tables with a retired name.
 pub(in crate::clickhouse) fn retired() -> Inner {
     Inner(format!(
-        "SELECT {SERVER}, database, name FROM system.tables WHERE {OWN_DATABASES} AND position(name, {}) > 0 \
-         AND isValidUTF8(concat(database, name))",
+        "SELECT {SERVER}, database, name, toString(uuid) AS id FROM system.tables \
+         WHERE {OWN_DATABASES} AND position(name, {}) > 0 AND isValidUTF8(concat(database, name))",
         literal(RETIRED_INFIX)
     ))
 }

@@ -130,6 +130,7 @@ impl Schedule {
     /// Does what is due. It asks no server if nothing is.
     pub(super) async fn run(&mut self, with: (&Shared, &Recorder), cluster: &ExtendedCluster, root: RootId) {
         self.retry_if_asked(cluster);
+        self.forgotten.note_servers(with.0, cluster);
         if std::mem::replace(&mut self.automatic, cluster.repairs_automatically()) != self.automatic {
             self.listed = false;
         }
@@ -183,7 +184,7 @@ impl Schedule {
             .collect();
         let forgot: Vec<bool> = futures::stream::iter(passes).buffer_unordered(AT_ONCE).collect().await;
         if forgot.contains(&true) || self.forgotten.is_due() {
-            self.forgotten.look(&connection, cluster, root).await;
+            self.forgotten.look(shared, &connection, cluster, root).await;
         }
         self.targets.retain(|_, due| due.at_ms != u64::MAX);
         Ok(())

@@ -3,6 +3,7 @@
 use crate::case::{Case, case};
 use crate::publish::desk::Desk;
 use crate::recovery::verdicts::applied;
+use crate::rollback::cluster_condition;
 use crate::shapes::UNEVEN;
 use crate::stage::{SOON, SPACE, Stage, expect};
 use publication_e2e::Result;
@@ -11,6 +12,7 @@ use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, Publication, merge};
 use publication_e2e::membership::Discovered;
 use publication_e2e::poll::{Seen, eventually};
+use publication_e2e::proxy::{Fault, Rule, StatementKind};
 use serde_json::{Value, json};
 
 pub const CASES: &[Case] = &[
@@ -19,6 +21,7 @@ pub const CASES: &[Case] = &[
     case("servers_join_after_the_load", UNEVEN, |s| Box::pin(after_the_load(s))),
     case("outdated_replica_is_followed", 2, |s| Box::pin(outdated(s))),
     case("strangers_are_not_followed", 2, |s| Box::pin(strangers(s))),
+    case("copied_retired_table_is_dropped", 2, |s| Box::pin(copied_retired_table(s))),
 ];
 
 pub async fn follow(s: &mut Stage) -> Result<Discovered> {
@@ -184,6 +187,56 @@ async fn outdated(s: &mut Stage) -> Result<()> {
     .await?;
     expect("rows", &cluster.sql(1, &live).await?, &cluster.sql(0, &rows(2, 0)).await?)?;
     publish(s, 3, &[&[0, 1]], json!({})).await
+}
+
+/// Gives member 1 the one table of member 0 with such a name, with its UUID, as the Altinity operator does.
+async fn copy_table(s: &Stage, like: &str) -> Result<()> {
+    let show = format!(
+        "SELECT create_table_query FROM system.tables WHERE database = '{}' AND name LIKE '{like}' \
+         SETTINGS show_table_uuid_in_table_create_query_if_not_nil = 1 FORMAT TSVRaw",
+        s.database
+    );
+    s.env.cluster.sql(1, &s.env.cluster.sql(0, &show).await?).await.map(drop)
+}
+
+/// An installer copies the old table just before a cleanup drops it, and lists the server afterwards.
+// proves: X-3, R-5
+async fn copied_retired_table(s: &mut Stage) -> Result<()> {
+    let _cluster = follow(s).await?;
+    s.env.cluster.list_all_but(&[1]).await?;
+    publish(s, 1, &[&[0]], json!({})).await?;
+    let second = build(s, 2, &[&[0]]).await?;
+    let drop = s.env.rule(Rule::new(Fault::HoldRequest).kind(StatementKind::Drop))?;
+    s.env.publish(&second).await?;
+    drop.reached(1, SOON).await?;
+    copy_table(s, "orders__retired_%").await?;
+    drop.release();
+    is_live(s, &second, 2, &[&[0]]).await?;
+    publish(s, 3, &[&[0]], json!({})).await?;
+    copy_table(s, "orders").await?;
+    // Nothing proves what this table is, so it has to stay.
+    let (database, unknown) = (&s.database, "orders__retired_0123456789abcdef");
+    s.env
+        .cluster
+        .sql(
+            1,
+            &format!("CREATE TABLE {database}.{unknown} ENGINE = MergeTree ORDER BY id AS {}", rows(7, 0)),
+        )
+        .await?;
+    let retired =
+        format!("SELECT name FROM system.tables WHERE database = '{database}' AND name != 'orders'");
+    expect("retired tables of the new server", &s.env.cluster.sql(1, &retired).await?.lines().count(), &2)?;
+
+    s.env.cluster.list_all_but(&[]).await?;
+    eventually(2 * SOON, "the copy is dropped", || async {
+        let left = s.env.cluster.sql(1, &retired).await?;
+        Ok(Seen::when(left.trim() == unknown, left))
+    })
+    .await?;
+    let blocked = cluster_condition(s, "ExpiryBlocked", Some("True")).await?;
+    expect(&blocked, &(blocked.contains(unknown), blocked.matches("__retired_").count()), &(true, 1))?;
+    has_generation(s, 3, &[&[0, 1]]).await?;
+    publish(s, 4, &[&[0, 1]], json!({})).await
 }
 
 // proves: X-2, P-3

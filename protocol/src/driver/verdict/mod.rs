@@ -231,7 +231,7 @@ pub async fn pass_after<C: ControlTable, K: Catalog, D: Ddl, P: Processes, E: En
 }
 
 /// B-6, C-13: every member must answer, from the facade of this root, and answer the same.
-fn agreed_row(root: RootId, read: &AuthorityRead) -> Result<Option<&VersionedRow>, Finding> {
+pub(super) fn agreed_row(root: RootId, read: &AuthorityRead) -> Result<Option<&VersionedRow>, Finding> {
     is_of_root(root, read)?;
     if let Some(finding) = read_failures(&read.failures) {
         return Err(finding);
