@@ -4,7 +4,9 @@ use super::{Judge, Terms};
 use crate::observation::generation::TableFact;
 use crate::observation::inventory::Member;
 use crate::observation::members::{Health, MembersAnswer};
+use crate::observation::replication_queue::QueueError;
 use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
 use crate::types::identity::RowExpectation;
 use crate::types::remedies;
 use crate::types::rule::Rule;
@@ -85,6 +87,17 @@ impl Judge<'_> {
         }
         counts.first().map(|(count, _)| *count)
     }
+}
+
+/// Whether the finding says that a replica of the candidate is behind or unhealthy. Its replication queue may say why.
+pub(crate) fn is_behind(finding: &Finding) -> bool {
+    finding.is_about(Rule::B8) && finding.code == ErrorCode::CandidateNotConverged
+}
+
+/// Says why a replica stays behind.
+pub(crate) fn failing_queue(error: &QueueError) -> Finding {
+    let message = format!("candidate: {}", error.message());
+    Rule::B8.waits(ErrorCode::CandidateNotConverged, message).remedied(error.remedy())
 }
 
 /// P-2: the shards in which the candidate has no rows. A table of one group has none: `rows` speaks of that very count.

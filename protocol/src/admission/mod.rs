@@ -43,6 +43,7 @@ use std::ops::Deref;
 
 pub use crate::observation::unread::{read_failure, read_failures};
 pub use convergence::unhealthy;
+pub(crate) use convergence::{failing_queue, is_behind};
 pub use terms::Terms;
 
 /// What PREPARED binds.

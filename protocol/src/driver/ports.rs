@@ -16,9 +16,10 @@ use crate::observation::members::{MembersAnswer, MembersAsk};
 use crate::observation::partitions::{PartitionAnswer, PartitionAsk};
 use crate::observation::queue::QueueRow;
 use crate::observation::rebuild::{SnapshotRequest, TableSnapshot};
+use crate::observation::replication_queue::QueueError;
 use crate::placement::{CopiesAnswer, CopiesAsk};
 use crate::record::{Owner, VersionedRow};
-use crate::sql::parse::Statement;
+use crate::sql::parse::{Statement, TableName};
 use crate::types::identity::{CorrelationToken, Random, RootId, ServerUuid};
 
 /// One statement to send, once.
@@ -120,6 +121,11 @@ pub trait Catalog {
     #[doc(hidden)]
     fn creations(&self, _database: &str, _tables: &[&str]) -> impl Future<Output = Creations> + Send {
         std::future::ready(Creations::default())
+    }
+    /// Why the table's replication queue keeps failing, on the replicas that answer. It explains a wait, and decides nothing.
+    #[doc(hidden)]
+    fn queue_errors(&self, _table: &TableName) -> impl Future<Output = Vec<QueueError>> + Send {
+        std::future::ready(Vec::new())
     }
     /// Y: the tables of a rebuild, each member at its own endpoint. With the default no rebuild is ever switched.
     #[doc(hidden)]

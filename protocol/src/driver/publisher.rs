@@ -2,13 +2,15 @@
 
 pub use crate::released::passes::{pass, resume};
 
-use crate::admission::Terms;
+use crate::admission::{Terms, failing_queue, is_behind};
 use crate::driver::intent::Intent;
 use crate::driver::placement;
 use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Owners};
 use crate::driver::{
     Conclusion, Driver, Held, ObjectState, PortAnswer, PortCall, Report, Tick, Tracker, set,
 };
+use crate::sql::parse::TableName;
+use crate::types::identity::Names;
 use crate::types::phase::Phase;
 
 /// The ports of one pass.
@@ -148,7 +150,19 @@ pub(crate) async fn drive(
                 let outcome = Box::pin(placement::pass(&request, &mut remembered, &ports, &stopping)).await;
                 PortAnswer::Placed(Box::new(outcome), remembered)
             }
-            PortCall::Finish(report) => return *report,
+            PortCall::Finish(report) => {
+                return with_queue_errors(*report, &driver.pass.intent.names, catalog).await;
+            }
         };
     }
+}
+
+/// If a replica of the candidate is behind because its queue keeps failing, the report says so first. No other pass pays for this read.
+async fn with_queue_errors(mut report: Report, names: &Names, catalog: &impl Catalog) -> Report {
+    if let Some(at) = report.findings.iter().position(is_behind) {
+        let candidate = TableName { database: names.database.clone(), table: names.candidate.clone() };
+        let errors = catalog.queue_errors(&candidate).await;
+        report.findings.splice(at..at, errors.iter().map(failing_queue));
+    }
+    report
 }

@@ -78,6 +78,13 @@ pub(crate) const UNREPLICATED_TARGET: &str = "Each replica may have rows that th
 pub const LOST_PARTS: &str =
     "Build the candidate again under a new name. lost_part_count never goes down, so waiting does not help.";
 
+/// B-8: a replica has no room for a part that it fetches.
+pub(crate) const FULL_DISK: &str = "Free disk space on that replica. It then fetches the parts by itself.";
+
+/// B-8: a replication queue fails for any other reason.
+pub(crate) const FAILING_QUEUE: &str =
+    "Read last_exception in system.replication_queue on that replica, and fix its cause.";
+
 /// K08: of target or candidate.
 pub const EXTRA_REPLICA: &str = "Find out which server has the extra replica. If it is joining the cluster, add it to remote_servers on every replica. If it is gone for good, run SYSTEM DROP REPLICA. Do not drop the table.";
 

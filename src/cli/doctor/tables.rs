@@ -1,11 +1,13 @@
-//! Replicas that hold up the publications of one table: those that are read-only, or still have an earlier table.
+//! Replicas that hold up the publications of one table: those that are read-only, cannot fetch parts, or still have an earlier table.
 
 use super::judge::plain;
 use crate::api::PublicationCluster;
 use crate::clickhouse::catalog::checkup::replicas;
+use crate::clickhouse::catalog::replication_queue::queue_errors;
 use crate::clickhouse::{Connection, records};
 use crate::presentation::note::{Level, Note};
 use publication_protocol::observation::inventory::Inventory;
+use publication_protocol::types::identity::{CANDIDATE_INFIX, PARTITION_INFIX};
 use publication_protocol::types::rule::Rule;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,11 +24,19 @@ pub(super) async fn checks(
     let published = published(connection).await;
     let mut notes = Vec::new();
     let mut first_in_shard = BTreeMap::new();
+    let is_allowed = |database: &str| {
+        object.spec.access.iter().flat_map(|entry| &entry.databases).any(|it| it.matches(database))
+    };
+    for error in queue_errors(connection, None).await.iter().filter(|it| is_allowed(&it.table.database)) {
+        // Only a candidate's queue holds up a publication.
+        let is_candidate =
+            [CANDIDATE_INFIX, PARTITION_INFIX].iter().any(|infix| error.table.table.contains(infix));
+        let level = if is_candidate { Level::Wait } else { Level::Warn };
+        notes.push(plain(level, CHECK, Rule::B8.id(), error.message(), Some(error.remedy())));
+    }
     for row in replicas(connection).await {
-        let is_allowed =
-            object.spec.access.iter().flat_map(|entry| &entry.databases).any(|it| it.matches(&row.db));
         let member = inventory.members.iter().find(|member| member.server_uuid.as_str() == row.server);
-        let Some(member) = member.filter(|_| is_allowed) else { continue };
+        let Some(member) = member.filter(|_| is_allowed(&row.db)) else { continue };
         let (table, server) = (format!("{}.{}", row.db, row.name), inventory.name_of(member));
         if row.read_only != 0 {
             notes.push(plain(

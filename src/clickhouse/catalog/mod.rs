@@ -18,6 +18,7 @@ pub(crate) mod presence;
 pub mod probe;
 pub(super) mod processes;
 mod rebuild;
+pub(crate) mod replication_queue;
 pub(crate) mod survey;
 
 use super::ddl::evidence::database_log;
@@ -43,8 +44,10 @@ use publication_protocol::observation::generation::TableFact;
 use publication_protocol::observation::members::{MemberAnswer, MembersAnswer, MembersAsk, Scope};
 use publication_protocol::observation::partitions::{PartitionAnswer, PartitionAsk};
 use publication_protocol::observation::rebuild::{SnapshotRequest, TableSnapshot};
+use publication_protocol::observation::replication_queue::QueueError;
 use publication_protocol::placement::{CopiesAnswer, CopiesAsk};
 use publication_protocol::sql::marks::Mark;
+use publication_protocol::sql::parse::TableName;
 use publication_protocol::types::identity::ServerUuid;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -270,6 +273,10 @@ impl Catalog for MemberCatalog {
 
     async fn creations(&self, database: &str, tables: &[&str]) -> Creations {
         creations::read(&self.connection, database, tables).await
+    }
+
+    async fn queue_errors(&self, table: &TableName) -> Vec<QueueError> {
+        replication_queue::queue_errors(&self.connection, Some(table)).await
     }
 
     async fn states(&self, ask: &MembersAsk) -> MembersAnswer {

@@ -30,6 +30,7 @@ mod preflight;
 pub(super) mod presence;
 pub(super) mod rebuild;
 mod records;
+pub(super) mod replication_queue;
 pub(crate) mod requests;
 mod scratch;
 pub(super) mod survey;

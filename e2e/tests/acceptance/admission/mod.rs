@@ -3,6 +3,7 @@
 pub mod busy;
 mod dependents;
 pub mod errors;
+mod full_disk;
 mod hidden;
 pub mod obstacles;
 mod profiles;
@@ -24,7 +25,7 @@ use publication_e2e::{Error, Result};
 use serde_json::{Value, json};
 
 pub const AREA: &[&[Case]] =
-    &[CASES, busy::CASES, dependents::CASES, errors::CASES, hidden::CASES, profiles::CASES];
+    &[CASES, busy::CASES, dependents::CASES, errors::CASES, full_disk::CASES, hidden::CASES, profiles::CASES];
 
 const CASES: &[Case] = &[
     case("admission_in_the_way", 2, |s| Box::pin(refusals(s, IN_THE_WAY))).by_default(),

@@ -22,7 +22,7 @@ use crate::types::rule::Rule;
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Pass {
-    pub(super) intent: Intent,
+    pub(crate) intent: Intent,
     pub(super) terms: Terms,
     /// The pass serves no publication, and does what is due.
     pub(super) upkeep: Option<Upkeep>,

@@ -132,9 +132,12 @@ pub(super) async fn sync(port: &impl RebuildPort, mut tables: Vec<(&Server, &Tab
     let outcomes = port.catalog().sync(&Vec::from_iter(asks)).await;
     for ((server, table), outcome) in tables.iter().zip(outcomes) {
         if outcome == LocalOutcome::Failed(TIMEOUT_EXCEEDED) {
+            let errors = port.catalog().queue_errors(&table.name).await;
             let (server, table) = (&server.label, &table.name.table);
-            let message =
-                format!("waiting for {server}, which is behind: it has not fetched all parts of {table}");
+            let why = errors.first().map(|error| format!("; {}", error.message())).unwrap_or_default();
+            let message = format!(
+                "waiting for {server}, which is behind: it has not fetched all parts of {table}{why}"
+            );
             return Err(waits(Rule::Y4, message));
         }
         done(&format!("SYSTEM SYNC REPLICA {}", table.name.table), &server.label, outcome)?;
