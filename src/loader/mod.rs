@@ -25,7 +25,6 @@ pub(crate) use distributed::{Adjustment, Reversal};
 pub(crate) use evolution::evolve;
 pub(crate) use file::{File, Upload};
 pub(crate) use parameters::{check_values, parameters, placeholders};
-pub(crate) use plain::PlainTable;
 pub(crate) use query::Query;
 pub(crate) use redesign::{distributed_over, locate};
 pub(crate) use route::Route;

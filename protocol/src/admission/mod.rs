@@ -227,25 +227,7 @@ impl<'a> Judge<'a> {
         for (member, answer) in self.members() {
             let engine = answer.database_engine.as_deref();
             if engine != Some("Atomic") && !is_replicated(self.answer) {
-                let database = &self.names.database;
-                let message = match engine {
-                    None => {
-                        format!("database: {database} does not exist on {member}; create it on every replica")
-                    }
-                    Some(engine) if engine.ends_with(LAZY_TABLES) => {
-                        let message = format!(
-                            "database: {database} has the setting lazy_load_tables on {member}, which hides the keys and parts of unused tables"
-                        );
-                        let finding = Rule::B3.blocks(ErrorCode::TargetInvalid, message);
-                        self.findings.push(finding.remedied(remedies::LAZY_DATABASE));
-                        continue;
-                    }
-                    Some(engine) => format!(
-                        "database: {database} has the engine {engine} on {member}; it must be Atomic on every replica, or Replicated on every replica"
-                    ),
-                };
-                let finding = Rule::B3.blocks(ErrorCode::TargetInvalid, message);
-                self.findings.push(finding.remedied(remedies::DATABASE));
+                self.findings.push(unsuitable_database(&self.names.database, &member, engine));
             }
         }
     }
@@ -364,4 +346,24 @@ fn why_no_generation(found: &NotAGeneration) -> String {
 fn refused_macro(fact: &TableFact) -> Option<&str> {
     let TableFact::Generation { path_macros, .. } = fact else { return None };
     path_macros.iter().map(String::as_str).find(|m| matches!(*m, "{table}" | "{database}"))
+}
+
+/// Objects to a replica that lacks the database, or has it with this engine (B-3).
+pub(crate) fn unsuitable_database(database: &str, member: &str, engine: Option<&str>) -> Finding {
+    let (why, remedy) = match engine {
+        None => (format!("does not exist on {member}; create it on every replica"), remedies::DATABASE),
+        Some(engine) if engine.ends_with(LAZY_TABLES) => (
+            format!(
+                "has the setting lazy_load_tables on {member}, which hides the keys and parts of unused tables"
+            ),
+            remedies::LAZY_DATABASE,
+        ),
+        Some(engine) => (
+            format!(
+                "has the engine {engine} on {member}; it must be Atomic on every replica, or Replicated on every replica"
+            ),
+            remedies::DATABASE,
+        ),
+    };
+    Rule::B3.blocks(ErrorCode::TargetInvalid, format!("database: {database} {why}")).remedied(remedy)
 }

@@ -20,6 +20,8 @@ pub struct Parts {
     pub mutations: BTreeMap<String, u64>,
     /// A mutation has not finished.
     pub mutating: bool,
+    /// The first unfinished mutation whose last attempt has failed.
+    pub failing_mutation: Option<FailingMutation>,
     /// This number rises with each mutation or patch that no rebuild has sent.
     pub foreign_mutation: u64,
     /// The same without patches. It also rises with a mutation that finds no part to change.
@@ -28,6 +30,14 @@ pub struct Parts {
     pub has_patches: bool,
     /// The sum of the checksums of each partition's patches.
     pub patches: BTreeMap<String, u64>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct FailingMutation {
+    /// Its `mutation_id`.
+    pub id: String,
+    /// The server's error code. Its message may have row values.
+    pub code: u32,
 }
 
 /// A part on one server. A rebuild holds several snapshots of all replicas at once, so they share what is equal.

@@ -2,6 +2,7 @@
 //! lost, so the pause must fit between two refreshes (Y-9).
 
 use crate::admission::activity::{ActivityAnswer, Inlets};
+use crate::observation::rebuild::Table;
 use crate::sql::lexer::{Token, lex};
 use crate::sql::parse::TableName;
 use std::collections::BTreeMap;
@@ -36,6 +37,50 @@ impl Refresh {
     }
 }
 
+/// What a refreshable view does with its result.
+pub(super) struct Refreshable {
+    /// Otherwise each refresh replaces the whole table.
+    pub(super) appends: bool,
+    /// There is none if the view has an inner table.
+    pub(super) to: Option<TableName>,
+    has_all_replicas: bool,
+}
+
+impl Refreshable {
+    /// Gives `None` unless this creates a refreshable view. The text may end before the columns.
+    pub(super) fn of(create: &str) -> Option<Self> {
+        let tokens = lex(create);
+        // The first six tokens are `CREATE MATERIALIZED VIEW db.name`, and the columns end the clauses.
+        let clauses = tokens.get(6..)?.split(|it| *it == Token::Symbol('(')).next()?;
+        clauses.first().filter(|it| it.is_word("REFRESH"))?;
+        let is_keyword = |at: usize, word: &str| {
+            let is_dot = |at: usize| clauses.get(at) == Some(&Token::Symbol('.'));
+            clauses[at].is_word(word) && !is_dot(at - 1) && !is_dot(at + 1)
+        };
+        let after =
+            |word: &str| (1..clauses.len()).find(|at| is_keyword(*at, word)).map(|at| &clauses[at + 1..]);
+        let to = match after("TO") {
+            Some(
+                [
+                    Token::Word(database) | Token::Quoted(database),
+                    Token::Symbol('.'),
+                    Token::Word(table) | Token::Quoted(table),
+                    ..,
+                ],
+            ) => Some(TableName { database: database.clone(), table: table.clone() }),
+            _ => None,
+        };
+        let is_off = |value: &Token| value.is_word("0") || value.is_word("false");
+        let has_all_replicas = after("all_replicas").is_some_and(|rest| !rest.get(1).is_some_and(is_off));
+        Some(Self { appends: after("APPEND").is_some(), to, has_all_replicas })
+    }
+
+    /// In a Replicated database, one replica refreshes for all unless the view says otherwise.
+    pub(super) fn runs_on_each_replica(&self, view: &Table) -> bool {
+        !view.in_replicated_database || self.has_all_replicas
+    }
+}
+
 /// Gives the refreshable views that write to the table, directly or not, each with the seconds between its refreshes. That is 0 if the
 /// schedule is unknown.
 pub(crate) fn periods(inlets: &Inlets, activity: &ActivityAnswer) -> BTreeMap<TableName, u64> {
@@ -44,7 +89,7 @@ pub(crate) fn periods(inlets: &Inlets, activity: &ActivityAnswer) -> BTreeMap<Ta
 }
 
 /// Gives the seconds between two refreshes, or `None` unless this creates a refreshable view.
-pub(super) fn period(create: &str) -> Option<u64> {
+fn period(create: &str) -> Option<u64> {
     let tokens = lex(create);
     // The first six tokens are `CREATE MATERIALIZED VIEW db.name`. In a refreshable view, REFRESH and then EVERY or AFTER follow.
     let [keyword, _, schedule @ ..] = tokens.get(6..)? else { return None };
@@ -93,6 +138,21 @@ mod tests {
             ("TO d.refresh", None),
         ] {
             assert_eq!(period(&format!("CREATE MATERIALIZED VIEW d.v {clauses}")), seconds, "{clauses}");
+        }
+    }
+
+    // proves: Y-21
+    #[test]
+    fn a_name_is_not_taken_for_a_clause() {
+        for (clauses, wanted) in [
+            ("EVERY 1 DAY APPEND TO d.t (`id` UInt64) AS SELECT 1", (true, Some("t"), false)),
+            ("EVERY 1 DAY DEPENDS ON to.append TO append.to", (false, Some("to"), false)),
+            ("EVERY 1 DAY SETTINGS all_replicas = 1 APPEND (`to` UInt8)", (true, None, true)),
+            ("EVERY 1 DAY SETTINGS all_replicas = 0 APPEND INCREMENTAL TO d.t", (true, Some("t"), false)),
+        ] {
+            let view = Refreshable::of(&format!("CREATE MATERIALIZED VIEW d.v REFRESH {clauses}")).unwrap();
+            let to = view.to.as_ref().map(|it| it.table.as_str());
+            assert_eq!((view.appends, to, view.has_all_replicas), wanted, "{clauses}");
         }
     }
 

@@ -1,4 +1,4 @@
-//! Y-21: tables of which each replica has its own copy, so that every read sees only some of the rows.
+//! Names the tables of which each replica has its own copy, so that a read may see only some of the rows (Y-21).
 
 use super::judge::plain;
 use crate::api::PublicationCluster;
@@ -6,40 +6,44 @@ use crate::clickhouse::Connection;
 use crate::clickhouse::rebuild::Servers;
 use crate::presentation::note::{Level, Note};
 use publication_protocol::observation::inventory::Inventory;
-use publication_protocol::sql::parse::TableName;
-use publication_protocol::types::identity::is_derived;
+use publication_protocol::rebuild::replicate::separate::{self, Reason, Separate};
 use publication_protocol::types::rule::Rule;
 use std::sync::Arc;
 
 const NAMED_MAX: usize = 10;
-const REMEDY: &str = "Unless each server is meant to have its own rows, run `publication-operator replicate DATABASE`. See docs/guides/replicate.md.";
 
 /// A server that cannot be read has its own check.
 pub(super) async fn check(
     connection: &Arc<Connection>,
     object: &PublicationCluster,
     inventory: &Inventory,
-) -> Option<Note> {
-    inventory
-        .members
-        .iter()
-        .find(|it| inventory.members.iter().any(|peer| peer.shard == it.shard && peer != *it))?;
-    let mut tables = Servers::new(Arc::clone(connection)).plain_tables().await.ok()?;
+) -> Vec<Note> {
+    if inventory.shards().iter().all(|replicas| replicas.len() == 1) {
+        return Vec::new();
+    }
+    let listed = Servers::new(Arc::clone(connection)).listed_tables(&inventory.cluster).await;
+    let mut tables = separate::among(&listed.unwrap_or_default());
     tables.retain(|it| {
         let mut allowed = object.spec.access.iter().flat_map(|entry| &entry.databases);
-        allowed.any(|db| db.matches(&it.database)) && !is_derived(&it.table)
+        allowed.any(|db| db.matches(&it.name.database))
     });
-    let names = Vec::from_iter(
-        tables.iter().take(NAMED_MAX).map(|TableName { database, table }| format!("{database}.{table}")),
-    );
+    tables.sort_by_key(|it| it.reason);
+    tables.chunk_by(|one, next| one.reason == next.reason).filter_map(note).collect()
+}
+
+/// Names these tables, which have one reason.
+fn note(tables: &[Separate]) -> Option<Note> {
+    let reason = tables.first()?.reason;
+    // `replicate DATABASE` converts or names the plain ones that are left out here.
+    let named = if reason == Reason::Plain { NAMED_MAX } else { tables.len() };
+    let names =
+        Vec::from_iter(tables.iter().take(named).map(|it| format!("{}.{}", it.name.database, it.name.table)));
     let more = if tables.len() > names.len() {
         format!(" and {} more", tables.len() - names.len())
     } else {
         String::new()
     };
-    let message = format!(
-        "these tables are not replicated, so each replica has a separate copy, and a read sees only the rows of its server: {}{more}",
-        names.join(", ")
-    );
-    (!names.is_empty()).then(|| plain(Level::Warn, "tables", Rule::Y21.id(), message, Some(REMEDY)))
+    let message = format!("{}: {}{more}", reason.text(), names.join(", "));
+    let level = if reason == Reason::Refreshed { Level::Ok } else { Level::Warn };
+    Some(plain(level, "tables", Rule::Y21.id(), message, Some(reason.remedy())))
 }

@@ -12,20 +12,25 @@ use crate::cli::publish::Place;
 use crate::cli::submit::Kube;
 use crate::cli::target::{has_ended, qualified, reference};
 use crate::cli::{clusters, confirm};
-use crate::loader::PlainTable;
+use publication_protocol::rebuild::replicate::separate::{Reason, Separate};
 use std::io::stderr;
 
-/// Converts the tables that need no decision. The exit code is 0 only if no plain table remains.
+/// No command can replicate such tables, so they are only named.
+const STAYING: [Reason; 2] = [Reason::Refreshed, Reason::Engine];
+
+/// Converts the tables that need no decision. The exit code is 0 only if none remains that can be replicated.
 pub(super) async fn replicate(mut args: Args) -> Result<u8, Stop> {
     check_options(&args)?;
     let (database, is_dry_run, is_confirmed) = (args.target.clone(), args.dry_run, args.yes);
     let mut kube = Kube::connect(&args.access, args.namespace.as_ref()).await?;
-    let tables = list(&mut args, &kube, &database).await?;
+    let separate = list(&mut args, &kube, &database).await?;
+    let (staying, tables): (Vec<_>, Vec<_>) =
+        separate.into_iter().partition(|it| STAYING.contains(&it.reason));
     kube.catch_signals(None)?;
     (args.database, args.replicate, args.dry_run, args.yes) = (Some(database.clone()), true, true, true);
     let (mut ready, mut remaining) = (Vec::new(), Vec::new());
-    for PlainTable { name, is_inner } in tables {
-        args.target = name;
+    for Separate { name, is_inner, .. } in tables {
+        args.target = name.table;
         let subject = Subject::find(&args).await?;
         if is_inner {
             let command = command("replicate", &subject.table, kube.namespace());
@@ -43,7 +48,7 @@ pub(super) async fn replicate(mut args: Args) -> Result<u8, Stop> {
     let count = ready.len() + remaining.len();
     note(&format!("\nPlain tables: {count}. Ready to be replicated: {}.", ready.len()));
     if is_dry_run {
-        return report(&remaining, "Dry run: nothing was changed.");
+        return report(&staying, &remaining, "Dry run: nothing was changed.");
     }
     if !(is_confirmed || ready.is_empty()) {
         kube.unless_interrupted(consent()).await?;
@@ -61,7 +66,8 @@ pub(super) async fn replicate(mut args: Args) -> Result<u8, Stop> {
             Err(stop) => return Err(stop),
         }
     }
-    report(&remaining, &format!("Every MergeTree table of {database} is replicated."))
+    let other = if staying.iter().any(|it| it.reason == Reason::Refreshed) { "other " } else { "" };
+    report(&staying, &remaining, &format!("Every {other}MergeTree table of {database} is replicated."))
 }
 
 fn check_options(args: &Args) -> Result<(), Stop> {
@@ -80,8 +86,8 @@ fn check_options(args: &Args) -> Result<(), Stop> {
     Err(Stop::Refused(format!("{what} for one table at a time: write it as DATABASE.TABLE")))
 }
 
-/// Finds the database's PublicationCluster, gives it to `args`, and lists the plain tables on all its servers.
-async fn list(args: &mut Args, kube: &Kube, database: &str) -> Result<Vec<PlainTable>, Stop> {
+/// Finds the database's PublicationCluster, gives it to `args`, and lists the separate tables on all its servers.
+async fn list(args: &mut Args, kube: &Kube, database: &str) -> Result<Vec<Separate>, Stop> {
     let session = args.connection.session_for("the tables of a database are listed")?;
     let (client, namespace) = (kube.client(), kube.namespace());
     let cluster = match &args.cluster {
@@ -93,12 +99,12 @@ async fn list(args: &mut Args, kube: &Kube, database: &str) -> Result<Vec<PlainT
     let servers = Place { client, namespace, cluster, database }.read(&args.connection, &session, "").await?;
     let listing = servers.listing(&session).await?;
     if !listing.uneven.is_empty() {
-        let names = Vec::from_iter(listing.uneven).join(", ");
+        let names = listing.uneven.join(", ");
         note(&format!(
             "Warning: some servers lack {names}. Create them there before clients use those servers."
         ));
     }
-    Ok(listing.plain)
+    Ok(listing.separate)
 }
 
 /// Gives the rebuild that an interrupted command has left running, or else starts one. There is none if the table is replicated by now.
@@ -134,13 +140,20 @@ fn to_be_run(subject: &Subject<'_>, why: &str) -> String {
     command("replicate", &subject.table, subject.kube.namespace()) + &options
 }
 
-fn report(remaining: &[String], if_none: &str) -> Result<u8, Stop> {
-    let text = match remaining {
-        [] => if_none.to_owned(),
-        _ => {
-            format!("These tables remain plain. Read above why, and then run:\n  {}", remaining.join("\n  "))
-        }
+fn report(staying: &[Separate], remaining: &[String], if_none: &str) -> Result<u8, Stop> {
+    let warning = |reason: Reason| {
+        let names = Vec::from_iter(staying.iter().filter(|it| it.reason == reason).map(|it| &*it.name.table));
+        (!names.is_empty())
+            .then(|| format!("Warning: {}: {}. {}\n", reason.text(), names.join(", "), reason.remedy()))
     };
+    let result = match remaining {
+        [] => if_none.to_owned(),
+        _ => format!(
+            "These tables remain separate. Read above why, and then run:\n  {}",
+            remaining.join("\n  ")
+        ),
+    };
+    let text = String::from_iter(STAYING.into_iter().filter_map(warning)) + &result;
     tell(&(), Format::Table, |()| screen(&text))?;
     Ok(if remaining.is_empty() { 0 } else { REFUSED })
 }

@@ -6,6 +6,7 @@ use crate::clickhouse::stack::Stack;
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
 use publication_protocol::observation::failure::{ReadFailure, Silence};
+use publication_protocol::observation::parts::FailingMutation;
 use publication_protocol::observation::rebuild::{Server, SnapshotRequest, Table, TableSnapshot};
 use publication_protocol::sql::parse::TableName;
 use std::time::Duration;
@@ -46,7 +47,7 @@ async fn one(
     let paths: Vec<(String, String, String)> = stack.rows()?;
     // The read of the parts has left no rows here.
     stack.rows::<()>()?;
-    let mutations: Vec<(String, String, u8, u64)> = stack.rows()?;
+    let mutations: Vec<(String, String, u8, u64, (String, u32))> = stack.rows()?;
     let detached: Vec<(String, String, String)> = stack.rows()?;
     let table = |(database, name, uuid, engine, engine_full, create_query): (String, String, _, _, _, _)| {
         let is_own = |of: &String, table: &String| *of == database && *table == name;
@@ -59,8 +60,12 @@ async fn one(
         table.keeper_path = of_table(&paths);
         table.in_replicated_database = replicated.iter().any(|it| it.0 == database);
         table.detached_partition = of_table(&detached);
-        table.parts.mutating = mutations.is_some_and(|(.., all_done, _)| *all_done == 0);
-        table.parts.foreign_mutation = mutations.map_or(0, |(.., foreign)| *foreign);
+        if let Some((_, _, all_done, foreign, (id, code))) = mutations {
+            table.parts.mutating = *all_done == 0;
+            table.parts.foreign_mutation = *foreign;
+            table.parts.failing_mutation =
+                (!id.is_empty()).then(|| FailingMutation { id: id.clone(), code: *code });
+        }
         table.parts.last_mutation = table.parts.foreign_mutation;
         table.parts.add_all(parts.of(&table.name));
         table

@@ -9,6 +9,7 @@ mod sender;
 mod storage;
 mod system_tables;
 
+pub(crate) use super::sql::rebuild::copies::listed_tables;
 pub(crate) use super::sql::rebuild::late_rows;
 
 use super::authority::Authority;
@@ -43,6 +44,7 @@ use publication_protocol::rebuild::query_log::{Seen, Writer};
 use publication_protocol::rebuild::redesign::clue::Clue;
 use publication_protocol::rebuild::refresh::Refresh;
 use publication_protocol::rebuild::replicate::readers::Configuration;
+use publication_protocol::rebuild::replicate::separate::Listed;
 use publication_protocol::rebuild::storage::Storage;
 use publication_protocol::rebuild::workload::{Scheduler, Traffic};
 use publication_protocol::record::VersionedRow;
@@ -96,10 +98,9 @@ impl Servers<'_> {
         Rebuilder { connection: &self.connection, user: self.user.as_ref(), memory_bytes: self.memory_bytes }
     }
 
-    /// Y-21: the tables that some server has without replication.
-    pub(crate) async fn plain_tables(&self) -> Result<BTreeSet<TableName>, Finding> {
-        let rows = self.system.rows_of_all(sql::copies::plain_tables).await?;
-        Ok(rows.into_iter().map(|(database, table)| TableName { database, table }).collect())
+    /// Lists the tables of all servers (Y-21).
+    pub(crate) async fn listed_tables(&self, cluster: &str) -> Result<Vec<Listed>, Finding> {
+        self.system.rows_of_all(|| listed_tables(cluster, None)).await
     }
 
     fn sender(&self) -> Sender<'_> {

@@ -79,6 +79,7 @@ impl SystemTables {
             create_query,
         };
         found.definitions.extend(stack.rows().map_err(unread)?.into_iter().map(definition));
+        found.mirrors = stack.rows().map_err(unread)?;
         Ok((stack.server, found))
     }
 

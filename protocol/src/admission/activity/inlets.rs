@@ -75,6 +75,25 @@ impl Inlets {
         leaving.filter_map(|(_, to)| self.named(to))
     }
 
+    /// The tables and views that any table passes its rows to. A destination without a database is looked for in that table's.
+    pub(crate) fn next_after<'a>(&'a self, table: &'a TableName) -> impl Iterator<Item = TableName> + 'a {
+        self.routes.iter().filter(move |(from, _)| from == table).map(|(from, to)| {
+            let database = if to.database.is_empty() { &from.database } else { &to.database };
+            TableName { database: database.clone(), table: to.table.clone() }
+        })
+    }
+
+    /// Any table or view, with all that its rows reach.
+    pub(crate) fn filled_by(&self, start: &TableName) -> BTreeSet<TableName> {
+        let (mut found, mut open) = (BTreeSet::new(), vec![start.clone()]);
+        while let Some(next) = open.pop() {
+            if found.insert(next.clone()) {
+                open.extend(self.next_after(&next));
+            }
+        }
+        found
+    }
+
     /// The inlets that rows pass on their way from one of them, up to those that `stop` them.
     pub(crate) fn reached_from<'a>(
         &'a self,

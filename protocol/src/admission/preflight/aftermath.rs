@@ -1,8 +1,9 @@
 //! N-9: what is left to do for the target's dependents once it has been published.
 
+use super::merge::Pattern;
 use super::usage::{Usage, shown};
 use super::{ConfiguredDictionary, Definition};
-use crate::sql::parse::TableName;
+use crate::sql::parse::{TableName, Token};
 
 /// Views of views are followed this far. It also ends a cycle.
 const DEPTH_MAX: usize = 16;
@@ -29,4 +30,14 @@ pub fn readers_of(
         all.extend(level.iter().cloned());
     }
     all
+}
+
+/// Whether this view's query reads the table or the dictionary itself. A text that cannot be read is taken to do so.
+pub(crate) fn reads(view: &Definition, table: &TableName) -> bool {
+    Usage::of(view).is_none_or(|usage| usage.reads(table) || usage.looks_up(table))
+}
+
+/// Whether a call of `merge` among these tokens may read the table. `own` is the database of a call that names none.
+pub(crate) fn merges(tokens: &[Token], own: &str, table: &TableName) -> bool {
+    Pattern::all_in(tokens, own).iter().any(|it| it.matches(table) || it.is_unreadable(&table.database))
 }

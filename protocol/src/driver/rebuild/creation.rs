@@ -1,6 +1,5 @@
 //! Y-16: creates the candidate of a rebuild whose spec names none, and drops it if the rebuild ends without a switch.
 
-use super::copier::copies;
 use super::failure::{done, refused, result_of};
 use super::pair::{Pair, table_on};
 use super::port::{NewTable, Question, RebuildPort, Statement};
@@ -9,8 +8,12 @@ use super::request::Request;
 use super::run::Run;
 use super::settings::LATE_MS;
 use super::stop::{Step, Stop, waits};
+use crate::admission::inventory;
+use crate::driver::examination::admission_ask;
 use crate::driver::intent::invariant;
+use crate::driver::ports::Catalog;
 use crate::observation::rebuild::{Server, SnapshotRequest, Table, TableSnapshot};
+use crate::rebuild::copies::Copies;
 use crate::rebuild::method::Method;
 use crate::rebuild::redesign::difference::{difference, own_elements};
 use crate::rebuild::redesign::limits::{
@@ -18,6 +21,7 @@ use crate::rebuild::redesign::limits::{
 };
 use crate::rebuild::redesign::{Redesign, Refusal, invalid, shape_of};
 use crate::rebuild::replicate::definition::check_copies;
+use crate::rebuild::replicate::obstacles::{check_database, check_keeper_paths, check_not_refreshable};
 use crate::record::rebuild::{Creation, Rebuild, Variant};
 use crate::sql::engine::Engine;
 use crate::sql::parse::TableName;
@@ -110,11 +114,16 @@ async fn check_replicable(
 ) -> Result<(), Finding> {
     let target = SnapshotRequest::of(names).target;
     let tables = snapshot.among(std::slice::from_ref(&target));
+    tables.iter().try_for_each(|(_, it)| check_not_refreshable(it))?;
     // `check_request` says which table to name instead of a view or a Distributed table.
     if tables.iter().any(|(_, it)| it.name_instead(&names.cluster).is_some()) {
         return Ok(());
     }
-    check_copies(&target, snapshot, &copies(port, names, snapshot).await?)
+    let answer = port.catalog().members(&admission_ask(names)).await;
+    let members = inventory(&names.cluster, true, &answer)?;
+    check_database(&names.database, &members, &answer)?;
+    check_keeper_paths(&tables, &Copies::of(&members, |_| 0))?;
+    check_copies(&target, snapshot)
 }
 
 /// Says where the server has found the mistake, or else how to find out.

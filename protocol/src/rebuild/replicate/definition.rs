@@ -15,12 +15,8 @@ use crate::types::rule::Rule;
 /// A message has room for this much of a definition or a difference.
 const TEXT_BYTES_MAX: usize = 3_000;
 
-/// Fails unless every server has the target, and either all have a plain copy with one definition or it is replicated already.
-pub(crate) fn check_copies(
-    target: &TableName,
-    snapshot: &TableSnapshot,
-    copies: &Copies,
-) -> Result<(), Finding> {
+/// Fails unless every server has the target, with one definition.
+pub(crate) fn check_copies(target: &TableName, snapshot: &TableSnapshot) -> Result<(), Finding> {
     let refused = |why: String| Err(Rule::Y21.blocks(ErrorCode::TargetInvalid, format!("target: {why}")));
     let all = snapshot.among(std::slice::from_ref(target));
     let Some(&(first_server, first)) = all.first() else { return Ok(()) };
@@ -35,15 +31,6 @@ pub(crate) fn check_copies(
             return refused(format!(
                 "{name} has another definition on {other} (+) than on {one} (-); make them equal with ALTER TABLE: {:.TEXT_BYTES_MAX$}",
                 lines.join("; ")
-            ));
-        }
-        let has_another_path = |(peer, its): &&(&Server, &Table)| {
-            copies.are_in_one_shard(&server.uuid, &peer.uuid) && its.keeper_path != table.keeper_path
-        };
-        if let Some((peer, _)) = all.iter().find(has_another_path) {
-            return refused(format!(
-                "{name} is replicated, but has another Keeper path on {} than on {other}, as after a swap that only some replicas have made; finish that swap, or stop the writers and publish a table with the rows of both",
-                peer.label
             ));
         }
     }

@@ -1,12 +1,17 @@
 //! Checks and plans a rebuild that gives each shard one replicated table with the rows of all its plain copies (Y-21).
 //!
-//! `definition` judges the tables, `readers` what depends on the copies being separate, `shared` the rows that several have,
-//! and `deleted` those that only some have lost.
+//! `separate` lists the tables that need it. `obstacles` and `definition` judge one table, `shared` the rows that several copies
+//! have, and `deleted` those that only some have lost. `readers` refuses what depends on the copies being separate, under any name
+//! that `shown` finds.
 
 pub mod definition;
 pub(crate) mod deleted;
+pub mod mirror;
+pub(crate) mod obstacles;
 pub mod readers;
+pub mod separate;
 pub mod shared;
+mod shown;
 mod stamps;
 
 use super::column::Column;
@@ -15,7 +20,7 @@ use super::expression::bare;
 use super::method::Method;
 use super::side::{Family, Side};
 use super::storage::Storage;
-use crate::observation::rebuild::TableSnapshot;
+use crate::observation::rebuild::{Both, Table, TableSnapshot};
 use crate::record::rebuild::Variant;
 use crate::sql::quoting::identifier;
 use crate::types::identity::ServerUuid;
@@ -23,6 +28,17 @@ use std::collections::BTreeMap;
 
 const NO_WAY_BACK: &str =
     "there is no way back after the switch, because the rows cannot be divided among the servers again";
+const MUTATIONS_FAIL: &str = "afterwards, a DELETE or an UPDATE with now() or a subquery fails with error 36; put the values into the statement, or add SETTINGS allow_nondeterministic_mutations = 1 if every replica computes the same ones";
+const CREATE_AS_FAILS: &str = "afterwards, CREATE TABLE … AS this table fails with error 36; add ON CLUSTER, or an engine such as ENGINE = MergeTree ORDER BY …";
+
+/// Warns of the statements that work on a plain table and fail on a replicated one, if the rebuild makes the table replicated.
+pub(crate) fn statement_warnings(tables: Both<&Table>) -> Vec<String> {
+    if tables.old.keeper_path.is_some() || tables.new.keeper_path.is_none() {
+        return Vec::new();
+    }
+    let of_create = (!tables.new.in_replicated_database).then_some(CREATE_AS_FAILS);
+    [MUTATIONS_FAIL].into_iter().chain(of_create).map(str::to_owned).collect()
+}
 
 impl Copies {
     /// Replaces each server's table size in `storage` by that of all copies of its shard, which is what its new table will have.

@@ -1,12 +1,15 @@
 //! Finds the tables and views that depend on the copies being separate. Once every replica has all rows, these would count or
 //! write each row once for every replica (Y-21).
 
-use crate::admission::activity::{Inlets, table_of_call};
+use super::mirror::Mirror;
+use super::shown::{Repeated, Shown};
+use crate::admission::activity::{ActivityAnswer, Inlets, table_of_call};
 use crate::admission::preflight::Definition;
-use crate::admission::preflight::aftermath::readers_of;
+use crate::admission::preflight::aftermath::merges;
 use crate::observation::rebuild::{Server, Table, TableSnapshot};
 use crate::rebuild::copies::Copies;
-use crate::rebuild::{kafka, refresh};
+use crate::rebuild::kafka;
+use crate::rebuild::refresh::Refreshable;
 use crate::sql::distributed::Distributed;
 use crate::sql::lexer::lex;
 use crate::sql::parse::{TableName, Token, parenthesised};
@@ -15,6 +18,8 @@ use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
 use crate::types::rule::Rule;
 use std::collections::{BTreeMap, BTreeSet};
+
+const ON_ONE_REPLICA: &str = "Keep the view on one replica of each shard, and replicate every plain table that it reads before its next refresh. Until then it sees only the rows of its own server.";
 
 /// What one server says of its clusters, of plain tables, and of the views that may show them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -26,6 +31,7 @@ pub struct Configuration {
     pub plain_window: String,
     /// Every view, dictionary and forwarding table.
     pub definitions: Vec<Definition>,
+    pub mirrors: Vec<Mirror>,
 }
 
 /// A row of `system.clusters` in which a server finds itself.
@@ -42,7 +48,7 @@ pub(crate) struct Surroundings<'a> {
     pub(crate) target: &'a TableName,
     pub(crate) copies: &'a Copies,
     pub(crate) inlets: &'a Inlets,
-    /// It has the inlets, and the materialized views that read the target.
+    /// It has the tables that [`tables_around`] gives.
     pub(crate) snapshot: &'a TableSnapshot,
     pub(crate) configurations: &'a BTreeMap<ServerUuid, Configuration>,
 }
@@ -59,39 +65,97 @@ fn refused(TableName { database, table }: &TableName, why: &str) -> Finding {
     Rule::Y21.blocks(ErrorCode::DependentsPresent, format!("dependents: {database}.{table} {why}"))
 }
 
+/// Gives the inlets, the materialized views that read the target, and each refreshable view with all that it fills.
+pub(crate) fn tables_around(
+    target: &TableName,
+    inlets: &Inlets,
+    activity: &ActivityAnswer,
+) -> Vec<TableName> {
+    let views = activity.members.iter().flat_map(|it| &it.forwarders);
+    let refreshable = views.filter(|it| Refreshable::of(&it.clause).is_some()).map(|it| &it.name);
+    let mut all = BTreeSet::from_iter(inlets.tables().cloned().chain(inlets.next_after(target)));
+    all.extend(BTreeSet::from_iter(refreshable).into_iter().flat_map(|view| inlets.filled_by(view)));
+    all.into_iter().collect()
+}
+
 impl Surroundings<'_> {
     /// Gives the first objection to what reads or fills the target.
     pub(crate) fn objection(&self) -> Option<Finding> {
-        let to_readers = self.configurations.iter().find_map(|(server, its)| {
-            let shown = self.showing_the_target(&its.definitions);
-            its.definitions
-                .iter()
-                .find_map(|it| Some(refused(&it.name, &self.against_reader(server, it, &shown)?)))
-        });
-        to_readers.or_else(|| {
-            self.snapshot.servers.iter().find_map(|server| {
-                server.tables.iter().find_map(|table| {
-                    let why = match table.engine.as_str() {
-                        "Distributed" if self.inlets.has(&table.name) => {
-                            self.against_distributed(server, table)
-                        }
-                        "Kafka" if self.inlets.has(&table.name) => self.against_consumer(server, table),
-                        "MaterializedView" => self.against_view(server, table),
-                        _ => None,
-                    };
-                    Some(refused(&table.name, &why?))
-                })
-            })
+        let servers = || self.snapshot.servers.iter();
+        servers()
+            .find_map(|it| self.against_readers(it))
+            .or_else(|| servers().find_map(|it| self.against_inserts(it)))
+    }
+
+    fn against_readers(&self, server: &Server) -> Option<Finding> {
+        let Configuration { definitions, mirrors, .. } = self.configurations.get(&server.uuid)?;
+        let peers = Vec::from_iter(self.peers(server));
+        let shown = Shown::on(server, &peers, definitions, mirrors, self.target, self.inlets);
+        if let Some(Repeated { view, into: TableName { database, table } }) = &shown.repeated {
+            let why = format!(
+                "reads the target on several replicas, and each would append the result of all rows to {database}.{table}"
+            );
+            return Some(refused(view, &why).remedied(ON_ONE_REPLICA));
+        }
+        let to_definition =
+            |it: &Definition| Some(refused(&it.name, &self.against_reader(&server.uuid, it, &shown.names)?));
+        let to_mirror =
+            |it: &Mirror| {
+                let why = self.against_mirror(&server.uuid, it, &shown.names)?;
+                Some(Rule::Y21.blocks(
+                    ErrorCode::DependentsPresent,
+                    format!("dependents: the database {} {why}", it.name),
+                ))
+            };
+        mirrors.iter().find_map(to_mirror).or_else(|| definitions.iter().find_map(to_definition))
+    }
+
+    /// Objects to what brings rows to the target, or gets them from its inserts.
+    fn against_inserts(&self, server: &Server) -> Option<Finding> {
+        let views = BTreeSet::from_iter(self.inlets.next_after(self.target));
+        server.tables.iter().find_map(|table| {
+            let is_inlet = self.inlets.has(&table.name);
+            let why = match (table.engine.as_str(), Refreshable::of(&table.create_query)) {
+                (_, Some(clauses)) => {
+                    let is_repeated = clauses.appends
+                        && clauses.runs_on_each_replica(table)
+                        && self.peers(server).any(|peer| peer.named(&table.name).is_some());
+                    let why = "appends its result on every replica, so the replicated table would get it several times";
+                    return (is_inlet && is_repeated).then(|| refused(&table.name, why).remedied(ON_ONE_REPLICA));
+                }
+                ("Distributed", _) if is_inlet => self.against_distributed(server, table),
+                ("Kafka", _) if is_inlet => self.against_consumer(server, table),
+                ("MaterializedView", _) if is_inlet || views.contains(&table.name) => self.against_view(server, table),
+                _ => None,
+            };
+            Some(refused(&table.name, &why?))
         })
     }
 
-    /// The target, and all that show its rows. A SELECT from a materialized view reads the table that the view fills.
-    fn showing_the_target(&self, definitions: &[Definition]) -> BTreeSet<TableName> {
-        let fills_it = |it: &&Definition| {
-            it.engine == "MaterializedView" && self.inlets.after(&it.name).any(|to| to == self.target)
+    /// Objects to a database of this server that reads one of these tables, or writes to the target, on several replicas of a shard.
+    fn against_mirror(
+        &self,
+        server: &ServerUuid,
+        mirror: &Mirror,
+        shown: &BTreeSet<TableName>,
+    ) -> Option<String> {
+        let read = shown.iter().find(|it| it.database != mirror.name && mirror.may_show(&it.database));
+        let Some(cluster) = mirror.cluster() else {
+            let TableName { database, table } = read?;
+            // The addresses do not show which servers they are.
+            return Some(match mirror.source() {
+                Some(_) => format!(
+                    "reads {database}.{table} by addresses, and may count each row once for every replica; replace it by a Cluster database on the cluster {}",
+                    self.copies.cluster
+                ),
+                None => format!(
+                    "does not show which database it reads, and may count each row of {database}.{table} once for every replica; create it again with a database argument"
+                ),
+            });
         };
-        let names = definitions.iter().filter(fills_it).map(|it| &it.name).chain([self.target]);
-        names.flat_map(|name| readers_of(name, definitions, &[])).collect()
+        let is_inlet = self.inlets.tables().any(|it| mirror.may_show(&it.database));
+        read.and_then(|it| self.against_reading(server, &cluster, it))
+            .or_else(|| self.against_writing(server, &cluster).filter(|_| is_inlet))
     }
 
     /// Objects to a view, a dictionary or a table of this server whose text reads one of these tables on several replicas of a shard.
@@ -101,18 +165,22 @@ impl Surroundings<'_> {
         reader: &Definition,
         shown: &BTreeSet<TableName>,
     ) -> Option<String> {
-        let tokens = lex(&reader.create_query);
+        let mut tokens = lex(&reader.create_query);
+        // A dictionary has its query in a string.
+        let query = tokens.windows(2).find_map(|two| match two {
+            [keyword, Token::Text(query)] if keyword.is_word("QUERY") => Some(lex(query)),
+            _ => None,
+        });
+        tokens.extend(query.unwrap_or_default());
         (0..tokens.len()).find_map(|at| {
             let (Token::Word(function), rest) = tokens[at..].split_first()? else { return None };
             let is_call = ["distributed", "cluster", "clusterallreplicas", "remote", "remotesecure"].iter().any(|it| function.eq_ignore_ascii_case(it));
             let arguments = parenthesised(rest).filter(|_| is_call)?;
-            let TableName { database, table } = shown.iter().find(|it| is_named(it, &tokens[at..], arguments))?;
+            let is_read = |it: &&TableName| is_named(it, &tokens[at..], arguments) || merges(arguments, &reader.name.database, it);
+            let read @ TableName { database, table } = shown.iter().find(is_read)?;
             match (function.to_lowercase().as_str(), arguments.first()) {
                 ("distributed" | "cluster", Some(Token::Text(name) | Token::Word(name) | Token::Quoted(name))) => {
-                    self.splits_a_shard(server, name).then(|| format!(
-                        "takes replicas of one shard for shards of its cluster {name}, and would count each row of {database}.{table} once for every replica; create it again on the cluster {}",
-                        self.copies.cluster
-                    ))
+                    self.against_reading(server, name, read)
                 }
                 // The addresses of `remote` do not show which servers they are.
                 _ => Some(format!(
@@ -129,17 +197,26 @@ impl Surroundings<'_> {
                     .to_owned(),
             );
         };
+        self.against_writing(&server.uuid, &cluster)
+    }
+
+    fn against_writing(&self, server: &ServerUuid, cluster: &str) -> Option<String> {
         let writes_to_both =
             |one: &Seat, other: &Seat| one.shard == other.shard && !one.has_internal_replication;
-        self.has_peers(&server.uuid, &cluster, writes_to_both).then(|| {
+        self.has_peers(server, cluster, writes_to_both).then(|| {
             format!(
                 "writes each row to every replica, which would then store it several times; set internal_replication to true for the cluster {cluster} in remote_servers"
             )
         })
     }
 
-    fn splits_a_shard(&self, server: &ServerUuid, cluster: &str) -> bool {
-        self.has_peers(server, cluster, |one, other| one.shard != other.shard)
+    fn against_reading(&self, server: &ServerUuid, cluster: &str, read: &TableName) -> Option<String> {
+        self.has_peers(server, cluster, |one, other| one.shard != other.shard).then(|| {
+            format!(
+                "takes replicas of one shard for shards of its cluster {cluster}, and would count each row of {}.{} once for every replica; create it again on the cluster {}",
+                read.database, read.table, self.copies.cluster
+            )
+        })
     }
 
     /// Whether two replicas of one real shard have such seats in this cluster. Its name may have the macros of `server`.
@@ -175,15 +252,6 @@ impl Surroundings<'_> {
     }
 
     fn against_view(&self, server: &Server, view: &Table) -> Option<String> {
-        if refresh::period(&view.create_query).is_some() {
-            // In a Replicated database, one replica refreshes for all unless the view says otherwise.
-            let refreshes_alone = !view.in_replicated_database || view.create_query.contains("all_replicas");
-            let is_repeated =
-                refreshes_alone && self.peers(server).any(|peer| peer.named(&view.name).is_some());
-            return (is_repeated && self.inlets.has(&view.name)).then(|| {
-                "appends its result on every replica, so the replicated table would get it several times; keep the view on one replica of each shard".to_owned()
-            });
-        }
         let differs =
             |peer: &&Server| peer.named(&view.name).is_none_or(|it| it.create_query != view.create_query);
         self.peers(server).find(differs).map(|peer| {

@@ -3,7 +3,7 @@
 use super::blocks::{KEEPS_OFFSETS, WITH_DELETED_ROWS};
 use super::hashes::{key_values, of_columns};
 use crate::clickhouse::sql::preflight::uses_tables;
-use crate::clickhouse::sql::{Inner, OWN_DATABASES, literal, literals};
+use crate::clickhouse::sql::{Inner, OWN_DATABASES, has_engine, literal, literals};
 use publication_protocol::rebuild::method::Method;
 use publication_protocol::rebuild::redesign::deduplication::PLAIN_WINDOW;
 use publication_protocol::rebuild::replicate::shared::{Probe, RUN_ROWS, Sameness};
@@ -30,8 +30,8 @@ pub(super) fn and_real_shard(method: &Method) -> String {
     }
 }
 
-/// The fields of a `Seat`, the macros, the deduplication window of a plain table, and all that can show another table.
-pub(in crate::clickhouse) fn configuration() -> [Inner; 4] {
+/// The fields of a `Seat`, the macros, the deduplication window of a plain table, the tables that can show another table, and the fields of a `Mirror`.
+pub(in crate::clickhouse) fn configuration() -> [Inner; 5] {
     [
         "SELECT cluster, shard_num, toBool(internal_replication) FROM system.clusters WHERE is_local"
             .to_owned(),
@@ -39,18 +39,33 @@ pub(in crate::clickhouse) fn configuration() -> [Inner; 4] {
         format!("SELECT value FROM system.merge_tree_settings WHERE name = {}", literal(PLAIN_WINDOW)),
         format!(
             "SELECT toValidUTF8(database), toValidUTF8(name), engine, toValidUTF8(create_table_query) FROM system.tables \
-             WHERE {OWN_DATABASES} AND {}",
-            uses_tables()
+             WHERE {OWN_DATABASES} AND ({} OR {})",
+            uses_tables(),
+            has_engine(&["Alias", "Remote", "RemoteSecure"])
         ),
+        "SELECT toValidUTF8(name), toValidUTF8(engine_full) FROM system.databases WHERE engine IN ('Remote', 'RemoteSecure', 'Cluster')"
+            .to_owned(),
     ]
     .map(Inner)
 }
 
-/// The tables of the MergeTree family that are not replicated.
-pub(in crate::clickhouse) fn plain_tables() -> Inner {
+/// The fields of a `Listed`, for all databases or for one. A view of any database can fill a table of that one, so all views are listed.
+/// The server prints only the definitions that are needed. The shard is joined, because the initiator of a query over all replicas
+/// may evaluate a scalar subquery itself.
+pub(crate) fn listed_tables(cluster: &str, database: Option<&str>) -> Inner {
+    let in_database = database.map_or_else(|| "1".to_owned(), |it| format!("database = {}", literal(it)));
     Inner(format!(
-        "SELECT toValidUTF8(database), toValidUTF8(name) FROM system.tables \
-         WHERE {OWN_DATABASES} AND endsWith(engine, 'MergeTree') AND NOT match(engine, '^(Replicated|Shared)')"
+        "SELECT ifNull(c.shard, 0) AS shard, toValidUTF8(t.db) AS database, toValidUTF8(t.listed) AS name, t.id AS uuid, \
+         if(t.kind = 'TableProxy', ifNull(d.unloaded, ''), t.kind) AS engine, ifNull(r.path, '') AS keeper_path, \
+         if(t.kind = 'MaterializedView', ifNull(d.text, ''), '') AS create_view \
+         FROM (SELECT 0 AS dummy, database AS db, name AS listed, toString(uuid) AS id, engine AS kind \
+         FROM system.tables WHERE {OWN_DATABASES} AND ({in_database} OR engine = 'MaterializedView')) AS t \
+         LEFT JOIN (SELECT database AS db, name AS listed, extract(engine_full, '^[A-Za-z]+') AS unloaded, toValidUTF8(create_table_query) AS text \
+         FROM system.tables WHERE {OWN_DATABASES} AND engine IN ('MaterializedView', 'TableProxy')) AS d ON t.db = d.db AND t.listed = d.listed \
+         LEFT JOIN (SELECT database AS db, table AS listed, toValidUTF8(concat(zookeeper_name, ':', zookeeper_path)) AS path \
+         FROM system.replicas WHERE {in_database}) AS r ON t.db = r.db AND t.listed = r.listed \
+         LEFT JOIN (SELECT 0 AS dummy, min(shard_num) AS shard FROM system.clusters WHERE cluster = {} AND is_local) AS c ON t.dummy = c.dummy",
+        literal(cluster)
     ))
 }
 

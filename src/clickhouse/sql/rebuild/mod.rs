@@ -83,7 +83,9 @@ pub(in crate::clickhouse) fn snapshot(ask: &SnapshotRequest) -> Vec<Inner> {
             "SELECT database, table, data_version, ({PART}) FROM system.parts WHERE {these} AND active"
         ));
         reads.push(format!(
-            "SELECT database, table, min(is_done), max({}) FROM system.mutations WHERE {these} GROUP BY database, table",
+            "SELECT database, table, min(is_done), max({}), \
+             minIf((mutation_id, toUInt32OrZero(extract(latest_fail_reason, 'Code: ([0-9]+)'))), NOT is_done AND latest_fail_reason != '') \
+             FROM system.mutations WHERE {these} GROUP BY database, table",
             mutation_number()
         ));
         if ask.with_detached {

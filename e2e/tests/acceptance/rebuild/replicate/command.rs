@@ -6,7 +6,7 @@ use crate::stage::{SOON, SPACE, Stage, expect};
 use publication_e2e::Result;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM};
 
-async fn doctor(s: &Stage) -> Result<String> {
+pub(super) async fn doctor(s: &Stage) -> Result<String> {
     let args = ["doctor", "--cluster", CLUSTER_OBJECT, "-n", PLATFORM, "-o", "json"];
     Ok(text(&run(s.env.control_plane.kubeconfig(), &args, "").await?))
 }

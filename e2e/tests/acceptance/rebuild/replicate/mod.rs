@@ -2,6 +2,7 @@
 
 mod command;
 mod deduplication;
+mod installation;
 mod live;
 mod refusals;
 mod shared;
@@ -54,6 +55,13 @@ pub const CASES: &[Case] = &[
     case("replicate_refuses_unequal_tables", 2, |s| Box::pin(refusals::of_tables(s))),
     case("replicate_refuses_what_needs_separate_copies", 2, |s| Box::pin(refusals::of_dependents(s))),
     case("replicate_refuses_one_path_for_all_shards", TWO_BY_ONE, |s| Box::pin(refusals::of_paths(s))),
+    case("replicate_sees_appended_results", 2, |s| Box::pin(installation::appended_results(s))),
+    case("replicate_sees_replaced_tables", 2, |s| Box::pin(installation::replaced_tables(s))),
+    case("replicate_sees_keeper_paths", 2, |s| Box::pin(installation::keeper_paths(s))),
+    case("replicate_sees_other_engines", 2, |s| Box::pin(installation::other_engines(s))),
+    case("replicate_sees_unready_servers", 2, |s| Box::pin(installation::unready_servers(s))),
+    case("replicate_sees_statements_of_jobs", 2, |s| Box::pin(installation::statements_of_jobs(s))),
+    case("replicate_sees_other_names", 2, |s| Box::pin(installation::other_names(s))),
     case("replicate_a_database", 2, |s| Box::pin(command::database(s))),
     case("replicate_is_confirmed_by_the_status", ONE_SERVER, |s| Box::pin(command::unconfirmed(s))),
 ];

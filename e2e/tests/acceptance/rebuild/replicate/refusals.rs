@@ -4,10 +4,10 @@ use crate::stage::Stage;
 use publication_e2e::Result;
 use serde_json::json;
 
-const PLAIN: &str = "(id UInt64) ENGINE = MergeTree ORDER BY id";
+pub(super) const PLAIN: &str = "(id UInt64) ENGINE = MergeTree ORDER BY id";
 
 /// The database has no candidate, and no table has a setting of a rebuild.
-async fn is_untouched(s: &Stage) -> Result<()> {
+pub(super) async fn is_untouched(s: &Stage) -> Result<()> {
     s.everywhere_gives(
         "SELECT name FROM system.tables WHERE database = '{db}' AND name LIKE '%\\_\\_pub\\_%'",
         "",
@@ -52,7 +52,7 @@ pub async fn of_tables(s: &mut Stage) -> Result<()> {
 }
 
 /// Gives the servers two more clusters: one that takes each replica for a shard, and one that inserts on every replica.
-async fn add_clusters(s: &mut Stage) -> Result<()> {
+pub(super) async fn add_clusters(s: &mut Stage) -> Result<()> {
     let replicas = s
         .env
         .cluster

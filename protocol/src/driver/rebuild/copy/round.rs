@@ -19,6 +19,7 @@ use crate::record::rebuild::{Open, Rebuild};
 use crate::types::finding::Finding;
 use crate::types::limits::DISPATCH_PERMIT_MS_MAX;
 use crate::types::rule::Rule;
+use crate::types::server_error::server_error;
 use crate::types::server_error::{QUERY_WITH_SAME_ID_IS_ALREADY_RUNNING, UNKNOWN_STATUS_OF_INSERT};
 
 /// How often a round polls the tables for a mutation to finish. Most small mutations end within this many polls.
@@ -164,5 +165,12 @@ fn unfinished_mutation((before, now): (&Copier<'_>, &Copier<'_>)) -> Option<Stri
     let differ = |one: &Parts, next: &Parts| one.mutating || next.mutating || one.mutations != next.mutations;
     let of_source = differ(&before.source, &now.source).then_some(now.tables.old);
     let table = of_source.or(differ(before.parts().new, now.parts().new).then_some(now.tables.new))?;
-    Some(format!("{}: waiting for a mutation on {}", table.name.table, now.server.label))
+    let failing = table.parts.failing_mutation.as_ref();
+    let cause = failing.map(|it| format!(", where {} keeps failing with {}", it.id, server_error(it.code)));
+    Some(format!(
+        "{}: waiting for a mutation on {}{}",
+        table.name.table,
+        now.server.label,
+        cause.unwrap_or_default()
+    ))
 }

@@ -35,6 +35,7 @@ use crate::rebuild::chunk::Size;
 use crate::rebuild::memory::Writing;
 use crate::rebuild::method::Method;
 use crate::rebuild::redesign::deduplication;
+use crate::rebuild::replicate::statement_warnings;
 use crate::rebuild::sources;
 use crate::rebuild::sources::Source;
 use crate::rebuild::storage::Storage;
@@ -142,6 +143,7 @@ pub(super) async fn first_survey(
     view.bytes_left = view.bytes;
     let pairs = Pair::all(&request.names, &found.snapshot)?;
     trial::check_candidate(&pairs, found.variant == Variant::Union)?;
+    trial::check_mutations(&found.snapshot)?;
     request.variant.backfill().map_or(Ok(()), |kept| check_kept(kept, &pairs))?;
     let copiers = Pair::first_of_groups(&pairs);
     let servers = Vec::from_iter(copiers.iter().map(|it| it.server));
@@ -230,6 +232,7 @@ pub(super) async fn survey(
         method.warnings.iter().cloned().chain(of_distributed).chain(too_large_to_drop).chain(of_threads),
     );
     view.warnings.extend(deduplication::warning(first.tables));
+    view.warnings.extend(statement_warnings(first.tables));
     if variant == Variant::Union {
         refusals.extend(union.check(&scene, &method, view).await.err());
     }

@@ -10,7 +10,8 @@ use crate::observation::rebuild::SnapshotRequest;
 use crate::rebuild::method::Method;
 use crate::rebuild::replicate::definition::check_candidate;
 use crate::rebuild::replicate::deleted;
-use crate::rebuild::replicate::readers::{Surroundings, logged_warning};
+use crate::rebuild::replicate::obstacles::check_not_replaced;
+use crate::rebuild::replicate::readers::{Surroundings, logged_warning, tables_around};
 use crate::rebuild::replicate::shared::{self, Overlap, Probe};
 use crate::rebuild::risk::Risk;
 use crate::rebuild::side::Family;
@@ -29,6 +30,7 @@ pub(super) async fn extend(
     storage: &mut BTreeMap<ServerUuid, Storage>,
     method: &mut Method,
 ) -> Result<bool, Finding> {
+    check_not_replaced(&method.mapping.old.name, &scene.activity)?;
     let pairs = Vec::from_iter(scene.pairs()?.into_iter().map(|it| (it.server, it.tables)));
     let copies = copies(scene.port, &scene.request.names, &scene.snapshot).await?;
     check_candidate(&pairs, &copies)?;
@@ -141,9 +143,7 @@ impl Union {
 
 async fn check_surroundings(scene: &Scene<'_, impl RebuildPort>, method: &Method) -> Result<(), Finding> {
     let (port, names, target) = (scene.port, &scene.request.names, &method.mapping.old.name);
-    let triggers = scene.activity.members.iter().flat_map(|it| &it.triggers);
-    let views = triggers.filter(|(source, _)| source == target).map(|(_, view)| view);
-    let others = BTreeSet::from_iter(scene.inlets.tables().chain(views)).into_iter().cloned().collect();
+    let others = tables_around(target, &scene.inlets, &scene.activity);
     let surroundings = Surroundings {
         target,
         copies: &method.copies,

@@ -8,7 +8,8 @@ use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::{Comparison, Effort, Merging, Question, RebuildPort};
 use crate::driver::rebuild::reader::{NOT_DETERMINISTIC, Reader};
 use crate::driver::rebuild::request::Request;
-use crate::observation::rebuild::Table;
+use crate::observation::parts::FailingMutation;
+use crate::observation::rebuild::{Table, TableSnapshot};
 use crate::rebuild::chunk::{ByShard, Chunk, Ranges};
 use crate::rebuild::division::Keys;
 use crate::rebuild::identity::Scan;
@@ -17,7 +18,7 @@ use crate::rebuild::method::Method;
 use crate::rebuild::{backfill, rebalance};
 use crate::record::rebuild::Variant;
 use crate::sql::parse::TableName;
-use crate::sql::quoting::identifier;
+use crate::sql::quoting::{identifier, literal};
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::rule::Rule;
@@ -45,6 +46,28 @@ pub(super) fn check_candidate(pairs: &[Pair<'_>], is_union: bool) -> Result<(), 
         return Err(Rule::Y1.blocks(ErrorCode::CandidateInvalid, message));
     }
     Ok(())
+}
+
+/// The copy waits for every mutation, so it would never begin beside one that keeps failing.
+pub(super) fn check_mutations(snapshot: &TableSnapshot) -> Result<(), Finding> {
+    let mut tables =
+        snapshot.servers.iter().flat_map(|server| server.tables.iter().map(move |it| (server, it)));
+    let failing =
+        tables.find_map(|(server, it)| Some((server, &it.name, it.parts.failing_mutation.as_ref()?)));
+    let Some((server, TableName { database, table }, FailingMutation { id, code })) = failing else {
+        return Ok(());
+    };
+    let message = format!(
+        "target: a mutation of {database}.{table} keeps failing on {} with {}, and the copy would wait for it. \
+         Remove its cause, or run there: KILL MUTATION WHERE database = {} AND table = {} AND mutation_id = {}; \
+         The parts that it has changed stay changed",
+        server.label,
+        QueryError::Code(*code),
+        literal(database),
+        literal(table),
+        literal(id)
+    );
+    Err(Rule::Y1.blocks(ErrorCode::TargetInvalid, message))
 }
 
 /// A part that is older than a column computes its default at each read. With a default such as `now()`, no two reads agree.

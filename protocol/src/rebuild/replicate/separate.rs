@@ -1,0 +1,168 @@
+//! Finds every table whose rows each replica keeps for itself, for `replicate DATABASE` and `doctor` (Y-21).
+
+use crate::rebuild::refresh::Refreshable;
+use crate::sql::parse::TableName;
+use crate::types::identity::is_derived;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// These engines store rows on their own server, and have no replicated form.
+const UNREPLICABLE: [&str; 12] = [
+    "DeltaLakeLocal",
+    "EmbeddedRocksDB",
+    "File",
+    "IcebergLocal",
+    "Join",
+    "Log",
+    "Memory",
+    "PaimonLocal",
+    "SQLite",
+    "Set",
+    "StripeLog",
+    "TinyLog",
+];
+
+/// A table, a view or a dictionary on one server.
+#[derive(Debug, Clone, serde::Deserialize)]
+#[non_exhaustive]
+pub struct Listed {
+    shard: u32,
+    pub database: String,
+    pub name: String,
+    uuid: String,
+    engine: String,
+    /// It is empty unless the table is replicated.
+    keeper_path: String,
+    /// It is empty unless this is a materialized view.
+    create_view: String,
+}
+
+/// Why the replicas of a shard do not share a table. If the servers differ, the first reason counts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Reason {
+    /// Each refresh of a view replaces the table, on that view's server.
+    Refreshed,
+    /// It is of the MergeTree family, and not replicated.
+    Plain,
+    /// It is replicated, but not between the replicas of a shard.
+    KeeperPaths,
+    /// Its engine cannot be replicated.
+    Engine,
+}
+
+/// A table whose rows each replica keeps for itself.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Separate {
+    /// For the inner table of a materialized view without TO, this is the name of that view.
+    pub name: TableName,
+    pub is_inner: bool,
+    pub reason: Reason,
+}
+
+impl Reason {
+    /// Says what is the matter with such tables. Their names follow.
+    pub fn text(self) -> &'static str {
+        match self {
+            Self::Refreshed => {
+                "these tables must stay plain, because a refreshable view without APPEND replaces each of them on its own server"
+            }
+            Self::Plain => {
+                "these tables are not replicated, so each replica has a separate copy, and a read sees only the rows of its server"
+            }
+            Self::KeeperPaths => {
+                "these tables have different Keeper paths on the replicas of a shard, so a read sees only the rows of its server"
+            }
+            Self::Engine => {
+                "these tables stay separate, because their engines cannot be replicated, so a read sees only the rows of its server"
+            }
+        }
+    }
+
+    pub fn remedy(self) -> &'static str {
+        match self {
+            Self::Refreshed => "Keep these views on every replica, and replicate the tables that they read.",
+            Self::Plain => {
+                "Unless each server is meant to have its own rows, run `publication-operator replicate DATABASE`. See docs/guides/replicate.md."
+            }
+            Self::KeeperPaths => {
+                "Run `publication-operator replicate DATABASE.TABLE`, which prints how to unite them."
+            }
+            Self::Engine => {
+                "Before clients use all replicas, give each the same rows, or move the rows into a replicated table. See docs/guides/replicate.md."
+            }
+        }
+    }
+}
+
+impl Listed {
+    fn table_name(&self) -> TableName {
+        TableName { database: self.database.clone(), table: self.name.clone() }
+    }
+}
+
+/// Whether a table of this engine stores its rows on its own server only.
+pub(super) fn is_local(engine: &str) -> bool {
+    is_plain(engine) || UNREPLICABLE.contains(&engine)
+}
+
+fn is_plain(engine: &str) -> bool {
+    engine.ends_with("MergeTree") && !engine.starts_with("Replicated") && !engine.starts_with("Shared")
+}
+
+/// Gives the separate ones among the tables of all servers, by name, without the operator's own.
+pub fn among(listed: &[Listed]) -> Vec<Separate> {
+    let (mut views_of_inner, mut refreshed) = (BTreeMap::new(), BTreeSet::new());
+    for view in listed.iter().filter(|it| it.engine == "MaterializedView") {
+        for table in [format!(".inner_id.{}", view.uuid), format!(".inner.{}", view.name)] {
+            views_of_inner.insert(TableName { database: view.database.clone(), table }, view.table_name());
+        }
+        let replacing = Refreshable::of(&view.create_view).filter(|it| !it.appends);
+        refreshed.extend(replacing.map(|it| it.to.unwrap_or_else(|| view.table_name())));
+    }
+    let mut copies: BTreeMap<(TableName, bool), Vec<&Listed>> = BTreeMap::new();
+    // A running refresh fills a table whose name begins with `.tmp`.
+    for table in listed.iter().filter(|it| !is_derived(&it.name) && !it.name.starts_with(".tmp")) {
+        let view = views_of_inner.get(&table.table_name());
+        let name = view.cloned().unwrap_or_else(|| table.table_name());
+        copies.entry((name, view.is_some())).or_default().push(table);
+    }
+    let separate = copies.into_iter().filter_map(|((name, is_inner), copies)| {
+        let reason_of = |copy: &&Listed| {
+            let has_another_path =
+                |peer: &&Listed| peer.shard == copy.shard && peer.keeper_path != copy.keeper_path;
+            match copy.engine.as_str() {
+                engine if is_local(engine) && refreshed.contains(&name) => Some(Reason::Refreshed),
+                engine if is_plain(engine) => Some(Reason::Plain),
+                _ if copies.iter().any(has_another_path) => Some(Reason::KeeperPaths),
+                engine => is_local(engine).then_some(Reason::Engine),
+            }
+        };
+        let reason = copies.iter().filter_map(reason_of).min()?;
+        Some(Separate { name, is_inner, reason })
+    });
+    separate.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // proves: Y-21
+    #[test]
+    fn only_the_replicas_of_one_shard_must_share_a_keeper_path() {
+        let on = |(shard, keeper_path): (u32, &str)| Listed {
+            shard,
+            database: "d".to_owned(),
+            name: "t".to_owned(),
+            uuid: String::new(),
+            engine: "ReplicatedMergeTree".to_owned(),
+            keeper_path: keeper_path.to_owned(),
+            create_view: String::new(),
+        };
+        assert_eq!(among(&[(1, "/a"), (1, "/a"), (2, "/b"), (2, "/b")].map(on)), []);
+        assert_eq!(
+            among(&[(1, "/a"), (1, "/a"), (2, "/b"), (2, "/c")].map(on))[0].reason,
+            Reason::KeeperPaths
+        );
+    }
+}
