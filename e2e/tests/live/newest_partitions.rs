@@ -76,3 +76,44 @@ async fn a_partition_that_the_source_lacks_is_emptied_and_kept() {
     let twin = conclusion.extension.partial.unwrap().verified_twin().unwrap().name.clone();
     assert_eq!(rows(&twin).await, "1 old 3 old");
 }
+
+/// The engine cannot create a `Replicated` database, but it opens one. It then refuses exactly the statements that a server would
+/// write into that database's log, and runs the others.
+// proves: T-3, P-6
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replicated_database_passes_on_every_change_but_a_replace() {
+    let work = WorkDir::new("ch-26-log").unwrap();
+    let zookeeper = ZooKeeper::start(&work.subdir("zookeeper").unwrap()).await.unwrap();
+    let (_engine, cluster) = in_process::start(&zookeeper.address(), work.path()).await;
+    for statement in TABLES {
+        cluster.sql(0, statement).await.unwrap();
+    }
+    let file = in_process::home(work.path(), 0).join("data/metadata/shop.sql");
+    let atomic = std::fs::read_to_string(&file).unwrap();
+    std::fs::write(&file, atomic.replace("Atomic", "Replicated('/shop', 's', 'r')")).unwrap();
+    // The engine is restarted after a GRANT.
+    cluster.sql(0, "GRANT ALTER DELETE ON shop.* TO publisher").await.unwrap();
+
+    let from = "FROM shop.orders__part_1";
+    let replace =
+        format!("ALTER TABLE shop.orders REPLACE PARTITION ID '1' {from}, REPLACE PARTITION ID '2' {from}");
+    for (statement, is_passed_on) in [
+        (replace.as_str(), in_process::is_lts()),
+        ("ALTER TABLE shop.orders DELETE WHERE p = 1", true),
+        ("DELETE FROM shop.orders WHERE p = 1", true),
+        ("ALTER TABLE shop.orders MODIFY SETTING max_parts_in_total = 0", true),
+        ("ALTER TABLE shop.orders RESET SETTING max_parts_in_total", true),
+        ("ALTER TABLE shop.orders MOVE PARTITION ID '1' TO VOLUME 'default'", true),
+        ("ALTER TABLE shop.orders ADD COLUMN note String", true),
+        ("CREATE TABLE shop.twin AS shop.orders", true),
+        ("RENAME TABLE shop.orders__part_1 TO shop.orders__part_2", true),
+        ("EXCHANGE TABLES shop.orders AND shop.orders__part_1", true),
+        ("DROP TABLE shop.orders__part_1", true),
+        ("OPTIMIZE TABLE shop.orders", false),
+    ] {
+        match cluster.sql(0, statement).await.map_err(|error| error.to_string()) {
+            Ok(_) => assert!(!is_passed_on, "{statement}"),
+            Err(error) => assert!(is_passed_on && error.contains("Code: 392"), "{statement}: {error}"),
+        }
+    }
+}

@@ -37,6 +37,9 @@ pub struct PartitionAsk {
     /// T-2: whether to read [`PartedTable::zones`].
     #[doc(hidden)]
     pub zones: bool,
+    /// Whether to read [`MemberPartitions::outdated`].
+    #[doc(hidden)]
+    pub outdated: bool,
 }
 
 impl PartitionAsk {
@@ -180,6 +183,17 @@ pub struct MemberPartitions {
     pub log: Option<TableLog>,
     /// Parts of the target, outdated ones too, with the files of a part of the source: partition id, block number and rows.
     pub links: Vec<(String, i64, u64)>,
+    /// For each listed partition of the target, the lowest block number of its inactive parts that have rows and are still on disk.
+    #[doc(hidden)]
+    pub outdated: BTreeMap<String, i64>,
+}
+
+impl MemberPartitions {
+    /// Whether this partition of the target has inactive parts that no active part covers.
+    pub(crate) fn has_replaced_parts_on_disk(&self, partition: &str) -> bool {
+        let active = self.target.partitions.get(partition);
+        self.outdated.get(partition).is_some_and(|block| active.is_none_or(|parts| *block < parts.lowest))
+    }
 }
 
 /// What all members answered.

@@ -52,6 +52,18 @@ fn no_fate_of_two_statements_replaces_a_partition_twice() {
 
 // proves: T-4
 #[test]
+fn nothing_is_committed_while_a_restart_could_bring_the_old_parts_back() {
+    let (servers, object) = (Servers::new(1), usual());
+    servers.state().keeps_old_parts = true;
+    let report = object.run(&servers);
+    assert_eq!(stored(&servers).0.phase, Phase::Dispatching, "{:?}", report.findings);
+    assert_rows(&servers, TARGET, PUBLISHED);
+    servers.state().keeps_old_parts = false;
+    assert_replaced_once(&servers, &object, 0, "the old parts are deleted");
+}
+
+// proves: T-4
+#[test]
 fn only_two_torn_reads_in_a_row_block() {
     for (torn_reads, blocks) in [(1, false), (2, true)] {
         let (servers, object) = (Servers::new(1), usual());

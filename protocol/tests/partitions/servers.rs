@@ -103,6 +103,8 @@ pub struct State {
     pub ungranted: bool,
     /// Every partition of the target has an unfinished mutation.
     pub mutating: bool,
+    /// The tables show a plain engine, and the target's first part is still on disk.
+    pub keeps_old_parts: bool,
     /// So many reads after the commit catch the first member in a statement, and find no target there.
     pub torn_reads: u32,
     twins: u64,
@@ -288,6 +290,10 @@ impl Servers {
         let mut its = MemberPartitions::default();
         (its.target, its.source) = (target.shown(listed), of(&ask.source).shown(|_| true));
         its.target.partitions.values_mut().for_each(|parts| parts.mutating = self.state().mutating);
+        if self.state().keeps_old_parts {
+            (its.target.engine, its.source.engine) = ("MergeTree".into(), "MergeTree".into());
+            its.outdated.insert("a".into(), 1);
+        }
         its.twin = of(ask.twin.as_deref().unwrap_or_default()).shown(listed);
         let running = self.state().running.iter().filter(|replace| replace.member == member).count();
         its.running = ask.running.as_ref().map_or(0, |_| running as u64);

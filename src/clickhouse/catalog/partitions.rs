@@ -30,6 +30,7 @@ rows! {
         drop_bytes_max: u64,
         running: u64,
         links: Vec<(String, i64, u64)>,
+        outdated: Vec<(String, i64)>,
     }
     /// [`sql::log`]
     LogRow of "the target's replication log" {
@@ -126,6 +127,7 @@ async fn member(
     (its.readonly, its.queued_ranges, its.drop_bytes_max) =
         (row.unwritable > 0, row.queued_ranges, row.drop_bytes_max);
     (its.running, its.links) = (row.running, row.links);
+    its.outdated = row.outdated.into_iter().collect();
     if let Some(path) = ask.logs.get(&server) {
         its.log = log(connection, endpoint, path, ask).await;
     }

@@ -33,6 +33,15 @@ pub(in crate::clickhouse) fn parts(ask: &PartitionAsk) -> Sql {
         ),
         false => "CAST([], 'Array(Tuple(String, Int64, UInt64))')".to_owned(),
     };
+    // The table lists the parts that are being deleted only if a query reads `_state`.
+    let outdated = match ask.outdated {
+        true => format!(
+            "(SELECT groupArray((partition_id, block)) FROM (SELECT partition_id, min(min_block_number) AS block FROM system.parts \
+             WHERE database = {database} AND table = {target} AND partition_id IN ({listed}) AND rows > 0 \
+             AND _state IN ('Outdated', 'Deleting') GROUP BY partition_id))"
+        ),
+        false => "CAST([], 'Array(Tuple(String, Int64))')".to_owned(),
+    };
     // A source may have any number of partitions. The listed ones come first, and a few others are enough to refuse it.
     let most = 4 * PARTITIONS_MAX;
     Sql(format!(
@@ -63,7 +72,7 @@ pub(in crate::clickhouse) fn parts(ask: &PartitionAsk) -> Sql {
          WHERE database = {database} AND table = {target} AND type = 'REPLACE_RANGE'), 0) AS queued_ranges, \
          ifNull(coalesce((SELECT toUInt64OrNull(any(value)) FROM system.settings WHERE name = 'max_partition_size_to_drop' AND changed), \
          (SELECT toUInt64OrNull(any(value)) FROM system.server_settings WHERE name = 'max_partition_size_to_drop')), 0) AS drop_bytes_max, \
-         {running} AS running, {links} AS links"
+         {running} AS running, {links} AS links, {outdated} AS outdated"
     ))
 }
 

@@ -5,6 +5,7 @@ mod preconditions;
 mod sets;
 mod shapes;
 mod twins;
+mod versions;
 
 use crate::case::{Case, case};
 use crate::commands::cli::{run, text as printed};
@@ -46,6 +47,10 @@ const CASES: &[Case] = &[
     case("partitions_in_a_sharded_replicated_database", TWO_BY_TWO, |s| {
         Box::pin(shapes::replicated_database(s))
     }),
+    case("partitions_version_that_replaces_on_one_shard", TWO_BY_TWO, |s| {
+        Box::pin(versions::local_replace(s))
+    }),
+    case("partitions_version_that_forgets_a_replace", ONE_SERVER, |s| Box::pin(versions::restart(s))),
 ];
 
 const SOURCE: &str = "orders__part_1";

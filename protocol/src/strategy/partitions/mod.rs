@@ -17,6 +17,7 @@ mod withdraw;
 
 pub(crate) use withdraw::withdrawn;
 
+use crate::admission::preflight::versions::line;
 use crate::authority::local::{LocalOrder, LocalOutcome, SyncAsk};
 use crate::authority::{Now, Write};
 use crate::observation::generation::{GenerationIdentity, TableFact};
@@ -48,6 +49,8 @@ const REPEAT_PAUSE_MS: u64 = 1_000;
 const REPEATS_QUIET: u32 = 3;
 /// Partitions of the target in one statement.
 const BATCH: usize = 32;
+/// From this version on, a server does not write REPLACE PARTITION into the log of a `Replicated` database.
+const REPLACES_LOCALLY: (u32, u32) = (26, 8);
 
 const BY_HAND: &str = "Compare these partitions of both tables, and end the publication with a verdict: see docs/guides/partitions.md.";
 const RETRIED: &str = "Remove the cause, which system.query_log on that replica names. The operator tries again by itself. For other ways out, see docs/guides/partitions.md.";
@@ -139,7 +142,7 @@ impl<'a> Replacement<'a> {
             _ => None,
         });
         partial.error = failure.or(partial.error);
-        if partial.stage == PartialStep::Replacing && !self.is_spread() {
+        if partial.stage == PartialStep::Replacing {
             replace::acknowledge(&mut partial, outcomes);
         }
         (partial != *self.partial).then(|| self.write(partial, Vec::new()))
@@ -249,6 +252,7 @@ impl<'a> Replacement<'a> {
             ask.logs = readable.map(|(server, target)| (server, target.zookeeper_path)).collect();
             ask.links = true;
         }
+        ask.outdated = replace::is_replaced(self.partial) && self.has_plain_target();
         if let PartialStep::Judging(former) = &self.partial.stage {
             ask.former_source = Some(former.clone());
         }
@@ -272,7 +276,7 @@ impl<'a> Replacement<'a> {
             PartialStep::FillingTwin => self.rename_twin(members, None),
             PartialStep::RenamingTwin(next) => self.rename_twin(members, Some(next)),
             PartialStep::CheckingTwin => self.verify_twin(members, &groups),
-            PartialStep::Idle if replace::is_replaced(self.partial) => self.commit(&groups),
+            PartialStep::Idle if replace::is_replaced(self.partial) => self.commit(members, &groups),
             PartialStep::Idle => self.replace(members, &groups),
             PartialStep::Replacing => Ok(self.settle_or_fence(members, &groups)),
             PartialStep::Fencing(next) => self.fence(members, next),
@@ -301,9 +305,16 @@ impl<'a> Replacement<'a> {
         })
     }
 
-    /// T-3: a `Replicated` database with several shards runs one REPLACE on every shard, on replicas of its own choice.
-    fn is_spread(&self) -> bool {
-        self.record.extension.database.is_some() && self.record.payload.inventory.is_sharded()
+    fn has_plain_target(&self) -> bool {
+        self.replicated().count() < self.record.payload.inventory.members.len()
+    }
+
+    /// Whether a REPLACE that this member gets runs on every shard, on replicas that the `Replicated` database chooses. Only the
+    /// version of the member that gets it matters, so the others may have another (T-3).
+    fn spreads(&self, members: &MembersAnswer, member: &Member) -> bool {
+        self.record.extension.database.is_some()
+            && self.record.payload.inventory.is_sharded()
+            && is_before(members, member, REPLACES_LOCALLY)
     }
 
     /// The members that do not have a table of this name.
@@ -378,6 +389,12 @@ impl<'a> Replacement<'a> {
 
 fn identity<'a>(members: &'a MembersAnswer, member: &Member, name: &str) -> Option<&'a GenerationIdentity> {
     members.members.iter().find(|its| its.server_uuid == member.server_uuid)?.tables.get(name)?.identity()
+}
+
+/// A version that cannot be read counts as an older one.
+fn is_before(members: &MembersAnswer, member: &Member, version: (u32, u32)) -> bool {
+    let answer = members.members.iter().find(|its| its.server_uuid == member.server_uuid);
+    answer.and_then(|its| line(&its.server_version)) < Some(version)
 }
 
 fn lagging(table: &str, member: &str) -> Stop {

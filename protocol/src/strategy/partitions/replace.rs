@@ -1,7 +1,7 @@
 //! T-3, T-4: REPLACE PARTITION, what follows when its answer is lost, and the commit.
 
 use super::evidence::Question;
-use super::{BATCH, BY_HAND, Groups, Replacement, Stop, Write, identity, lagging};
+use super::{BATCH, BY_HAND, Groups, Replacement, Stop, Write, identity, is_before, lagging};
 use crate::admission::partitions::shown;
 use crate::authority::local::LocalOutcome;
 use crate::observation::inventory::Member;
@@ -15,6 +15,12 @@ use crate::types::code::ErrorCode;
 use crate::types::phase::Phase;
 use crate::types::rule::Rule;
 
+/// From this version on, a plain table records on disk that parts were replaced.
+const COVERS_REPLACED_PARTS: (u32, u32) = (26, 6);
+
+const AWAIT_READERS: &str = "The server deletes them when no query reads them any more, and the publication then continues. Do not restart it before that.";
+const REPLACE_AGAIN: &str = "Save any rows that were inserted into that partition since, and run ALTER TABLE … REPLACE PARTITION ID … FROM the table with the new rows on that server. The publication then continues.";
+
 pub(super) fn is_replaced(partial: &Partial) -> bool {
     !partial.groups.iter().any(is_open)
 }
@@ -23,8 +29,17 @@ fn is_open(group: &Group) -> bool {
     group.marks.iter().any(|mark| !mark.replaced)
 }
 
-/// The outcomes are those of one statement for each group that was not done.
+/// Whether this replica has the source's parts as they were admitted.
+fn has_source(group: &Group, (_, its): &Replica<'_>) -> bool {
+    its.source.version() == group.source
+}
+
+/// Notes the statements that were acknowledged, if each open group got its own. The answer to one that a `Replicated` database
+/// has passed on to all shards does not say what each of them did.
 pub(super) fn acknowledge(partial: &mut Partial, outcomes: &[LocalOutcome]) {
+    if outcomes.len() != partial.groups.iter().filter(|group| is_open(group)).count() {
+        return;
+    }
     for (group, outcome) in partial.groups.iter_mut().filter(|group| is_open(group)).zip(outcomes) {
         if *outcome == LocalOutcome::Done {
             group
@@ -59,14 +74,17 @@ impl Replacement<'_> {
                 self.repeating(self.failure(), &format!("{} is not replaced yet", self.open_ones(groups)))?
             }
         };
-        let mut statements = Vec::new();
-        for (next, (group, replicas)) in
-            partial.groups.iter_mut().zip(groups).filter(|(next, _)| is_open(next))
-        {
+        let mut executors = Vec::new();
+        for (group, replicas) in groups.iter().filter(|(group, _)| is_open(group)) {
             if self.partial.reverts {
                 self.has_twin(members, replicas.iter().map(|(member, _)| *member))?;
             }
-            let executor = self.executor(group, replicas, partial.repeats)?;
+            executors.push(self.executor(group, replicas, partial.repeats)?);
+        }
+        let spreader = executors.iter().position(|executor| self.spreads(members, executor));
+        let open = partial.groups.iter_mut().zip(groups).filter(|(next, _)| is_open(next));
+        let mut statements = Vec::new();
+        for ((next, (group, replicas)), executor) in open.zip(executors) {
             let mut partitions = Vec::new();
             for (id, old) in
                 self.partial.partitions.iter().zip(&mut next.marks).filter(|(_, old)| !old.replaced)
@@ -74,8 +92,11 @@ impl Replacement<'_> {
                 *old = mark(replicas, id);
                 partitions.push(id.clone());
             }
-            if !self.is_spread() {
+            if spreader.is_none() {
                 partitions.truncate(BATCH);
+            } else if let Some((other, _)) = replicas.iter().find(|replica| !has_source(group, replica)) {
+                // The database chooses the replica that runs the statement.
+                return Err(self.lacks_source(other));
             }
             let health = members.members.iter().find(|its| its.server_uuid == executor.server_uuid);
             next.log_index =
@@ -83,7 +104,7 @@ impl Replacement<'_> {
             let (table, from) = (self.table(self.target()), self.table(self.source()));
             statements.push((executor, Local::ReplacePartitions { table, from, partitions }));
         }
-        if self.is_spread() {
+        if let Some(spreader) = spreader {
             if statements.len() < groups.len() || statements.windows(2).any(|pair| pair[0].1 != pair[1].1) {
                 let message = format!(
                     "{} is not replaced, and the Replicated database would repeat a statement on the other shards too; the new rows are in {}",
@@ -93,26 +114,27 @@ impl Replacement<'_> {
                 let finding = Rule::T4.blocks(ErrorCode::PartialTerminal, message).remedied(BY_HAND);
                 return Err(Stop { class: Classification::PartialTerminal, finding });
             }
-            statements.truncate(1);
+            statements = vec![statements.swap_remove(spreader)];
         }
         partial.stage = PartialStep::Replacing;
         Ok(self.write(partial, statements))
     }
 
+    fn lacks_source(&self, member: &Member) -> Stop {
+        let message = format!(
+            "candidate: {} on {} no longer has the parts that were admitted",
+            self.source(),
+            self.name_of(member)
+        );
+        let finding = Rule::T3.blocks(ErrorCode::CandidateInvalid, message).remedied(BY_HAND);
+        Stop { class: self.failure(), finding }
+    }
+
     /// T-3: a replica that lacks a part of the source would take that part from every replica of the target.
     fn executor<'m>(&self, group: &Group, replicas: &[Replica<'m>], turn: u32) -> Result<&'m Member, Stop> {
-        let is_whole = |(_, its): &&Replica<'m>| its.source.version() == group.source;
-        let whole: Vec<&Replica<'m>> = replicas.iter().filter(is_whole).collect();
-        if let Some((other, _)) = replicas.iter().find(|replica| !is_whole(replica))
-            && (whole.is_empty() || self.is_spread())
-        {
-            let message = format!(
-                "candidate: {} on {} no longer has the parts that were admitted",
-                self.source(),
-                self.name_of(other)
-            );
-            let finding = Rule::T3.blocks(ErrorCode::CandidateInvalid, message).remedied(BY_HAND);
-            return Err(Stop { class: self.failure(), finding });
+        let whole: Vec<&Replica<'m>> = replicas.iter().filter(|replica| has_source(group, replica)).collect();
+        if let Some((first, _)) = replicas.first().filter(|_| whole.is_empty()) {
+            return Err(self.lacks_source(first));
         }
         let writable: Vec<&Member> =
             whole.iter().filter(|(_, its)| !its.readonly).map(|(member, _)| *member).collect();
@@ -187,9 +209,12 @@ impl Replacement<'_> {
     }
 
     /// T-4: every replica has applied every range. From here on the source is the table to drop.
-    pub(super) fn commit(&self, groups: &Groups<'_>) -> Result<Write, Stop> {
+    pub(super) fn commit(&self, members: &MembersAnswer, groups: &Groups<'_>) -> Result<Write, Stop> {
         for (_, _, question) in self.questions(groups) {
             for (member, its) in question.replicas {
+                if !its.target.engine.starts_with("Replicated") {
+                    self.outlasts_a_restart(members, &question, (member, its))?;
+                }
                 if its.queued_ranges > 0 || question.has_old_parts(its) {
                     return Err(lagging(self.target(), &self.name_of(member)));
                 }
@@ -218,6 +243,35 @@ impl Replacement<'_> {
         }
         write.record.phase = Phase::Committed;
         Ok(write)
+    }
+
+    /// An older server marks the replaced parts of a plain table only in its memory. If it restarts before it has deleted their
+    /// files, it loads them again beside the new ones (T-4).
+    fn outlasts_a_restart(
+        &self,
+        members: &MembersAnswer,
+        question: &Question<'_>,
+        (member, its): Replica<'_>,
+    ) -> Result<(), Stop> {
+        let (id, target, source, server) =
+            (question.partition, self.target(), self.source(), self.name_of(member));
+        if question.has_old_parts(its) {
+            let message = format!(
+                "partition {id} of {target} has its old rows again on {server}, as after a restart; the new rows are in {source}"
+            );
+            let finding = Rule::T4.blocks(ErrorCode::PartialTerminal, message).remedied(REPLACE_AGAIN);
+            return Err(Stop { class: Classification::PartialTerminal, finding });
+        }
+        if its.has_replaced_parts_on_disk(id) && is_before(members, member, COVERS_REPLACED_PARTS) {
+            let message = format!(
+                "{server} has not deleted the old parts of partition {id} of {target} yet, and a restart would bring them back"
+            );
+            return Err(Rule::T4
+                .waits(ErrorCode::CandidateNotConverged, message)
+                .remedied(AWAIT_READERS)
+                .into());
+        }
+        Ok(())
     }
 
     /// Each partition of each group, with the positions of both.

@@ -52,7 +52,7 @@ impl Replacement<'_> {
         };
         let lacking = self.lacking(members, &twin.name);
         let partial = match (lacking.first(), &self.partial.twin) {
-            (None, _) => return self.fill_twin(self.partial.clone(), groups),
+            (None, _) => return self.fill_twin(members, groups),
             (Some(member), Some(_)) => self
                 .repeating(UNCHANGED, &format!("{} is not created on {}", twin.name, self.name_of(member)))?,
             (Some(_), None) => self.partial.clone(),
@@ -72,7 +72,8 @@ impl Replacement<'_> {
     }
 
     /// Every replica of the target has just caught up, so any of them has the old rows.
-    fn fill_twin(&self, mut partial: Partial, groups: &Groups<'_>) -> Result<Write, Stop> {
+    fn fill_twin(&self, members: &MembersAnswer, groups: &Groups<'_>) -> Result<Write, Stop> {
+        let mut partial = self.partial.clone();
         let twin = self.partial.twin.as_ref().ok_or_else(no_twin)?;
         let mut statements = Vec::new();
         for (next, (_, replicas)) in partial.groups.iter_mut().zip(groups) {
@@ -86,8 +87,8 @@ impl Replacement<'_> {
                 Local::ReplacePartitions { table, from, partitions: self.partial.partitions.clone() };
             statements.extend(replicas.first().map(|(member, _)| (*member, statement)));
         }
-        if self.is_spread() {
-            statements.truncate(1);
+        if let Some(spreader) = statements.iter().position(|(member, _)| self.spreads(members, member)) {
+            statements = vec![statements.swap_remove(spreader)];
         }
         Ok(self.write(Partial { stage: PartialStep::FillingTwin, ..partial }, statements))
     }
