@@ -29,6 +29,7 @@ async fn publishes_on_the_newest_engine() {
     a_set_with_a_reference(&bed).await;
     a_repair(&bed).await;
     a_query(&bed).await;
+    an_incremental_view(&bed).await;
     lazy_tables_are_refused(&bed).await;
     bed.sql(FOR_THE_SELF_TEST).await;
     bed.command(&["doctor", "--self-test", "--cluster", CLUSTER_OBJECT, "-n", PLATFORM]).await;
@@ -140,6 +141,49 @@ async fn a_query(bed: &Bed) {
     bed.command(&[&publish[..], &[whole]].concat()).await;
     bed.command(&[&publish[..], &["SELECT 21 AS id, 2 AS day", "--partition", "2"]].concat()).await;
     assert_ids(bed, "sales", &[10, 21]).await;
+}
+
+/// A view that reads only new blocks would get a replaced partition a second time. One that writes to the target only appends.
+// proves: B-9
+async fn an_incremental_view(bed: &Bed) {
+    const STREAMING: &str = "SETTINGS enable_block_number_column = 1, enable_block_offset_column = 1, \
+        add_minmax_index_for_block_number_column = 1, add_minmax_index_for_block_offset_column = 1, \
+        part_minmax_index_columns = 'with_block_number_offset'";
+    const VIEW: [&str; 3] = [
+        "CREATE MATERIALIZED VIEW shop.tail REFRESH EVERY 10 YEAR APPEND INCREMENTAL TO shop.seen EMPTY AS SELECT id, day FROM shop.clicks",
+        "SYSTEM REFRESH VIEW shop.tail",
+        "SYSTEM WAIT VIEW shop.tail",
+    ];
+    for (name, ids) in [("clicks", &[10, 20][..]), ("clicks__part_1", &[10, 11]), ("clicks__pub_1", &[30])] {
+        table(bed, name, &format!("{PLAIN} {STREAMING}"), ids).await;
+    }
+    bed.sql(&format!("CREATE TABLE shop.seen {PLAIN}")).await;
+    bed.run_all(&VIEW).await;
+    let edit = json!({"spec": {"accept": {"dependents": ["MaterializedView"]}}});
+    bed.env.control_plane.merge_patch(Kind::Cluster, PLATFORM, CLUSTER_OBJECT, &edit).await.unwrap();
+    let partial = publication("clicks", "part_1", 2).with(json!({"partitions": ["1"]}));
+    for refused in [publication("clicks", "pub_1", 1), partial.clone()] {
+        let error = bed.apply_until(refused.clone(), "Blocked").await["status"]["error"].take();
+        assert!(
+            error["message"].as_str().unwrap().contains("reads clicks with APPEND INCREMENTAL"),
+            "{error}"
+        );
+        bed.env.control_plane.kubectl(["delete", "cpub", "-n", SHOP, &refused.name]).await.unwrap();
+    }
+    let (code, said) = bed.rebuild("clicks", &["--order-by", "tuple()"]).await;
+    assert!(code != Some(0) && said.contains("APPEND INCREMENTAL"), "{said}");
+
+    bed.sql("DROP VIEW shop.tail").await;
+    bed.apply_until(partial, "Succeeded").await;
+    bed.sql("TRUNCATE TABLE shop.seen").await;
+    bed.run_all(&VIEW).await;
+    assert_ids(bed, "seen", &[10, 11, 20]).await;
+
+    table(bed, "seen__pub_1", PLAIN, &[50]).await;
+    bed.apply_until(publication("seen", "pub_1", 1), "Succeeded").await;
+    bed.sql("INSERT INTO shop.clicks (id, day) VALUES (60, 6)").await;
+    bed.run_all(&VIEW[1..]).await;
+    assert_ids(bed, "seen", &[50, 60]).await;
 }
 
 /// A table is refused while it is still loaded, and when it has become a `TableProxy`.

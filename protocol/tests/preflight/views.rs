@@ -147,6 +147,21 @@ fn other_ways_to_break_a_dependent_cannot_be_accepted_either() {
             "adds or moves a column",
         ),
         ("MaterializedView", "REFRESH EVERY 1 DAY TO db.t (`id` UInt32) AS SELECT 1", "overwrites t at each"),
+        (
+            "MaterializedView",
+            "REFRESH EVERY 1 DAY DEPENDS ON append.append TO db.t (`id` UInt32) AS SELECT 1",
+            "overwrites t at each",
+        ),
+        (
+            "MaterializedView",
+            "REFRESH EVERY 1 DAY APPEND INCREMENTAL TO db.u (`id` UInt32) AS SELECT id FROM db.t",
+            "would skip or repeat rows",
+        ),
+        (
+            "MaterializedView",
+            "REFRESH EVERY 1 DAY APPEND INCREMENTAL (`id` UInt32) ENGINE = Log AS SELECT id FROM db.t",
+            "would skip or repeat rows",
+        ),
         ("MaterializedView", "TO db.t__pub_1 (`id` UInt32) AS SELECT 1", "writes to t__pub_1"),
     ] {
         let finding = one(found(EVERY_KIND, (engine, text), ("`id`", "`new` Int8, `id`")));

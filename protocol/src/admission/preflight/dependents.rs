@@ -9,7 +9,7 @@
 //! candidate's (to retire the predecessor, or to publish where there is no target).
 
 use super::breakage::Swap;
-use super::usage::{Usage, shown};
+use super::usage::{Refresh, Usage, shown};
 use super::{Definition, DependentKind, MemberFacts};
 use crate::sql::parse::TableName;
 use crate::sql::quoting::literal;
@@ -25,6 +25,7 @@ const POLICY: &str = "RowPolicy";
 
 const CHANGE_FIRST: &str = "Change or drop the dependent on every replica first, or build a candidate that suits it. `accept.dependents` does not allow breaking a dependent.";
 const STOP_REFRESH: &str = "Drop the view, or let it write to another table and publish from there. Its next refresh would replace the published rows.";
+const RESTART_CURSOR: &str = "Drop the view first. Afterwards, empty the table that it writes to and create the view again, because its first refresh reads every row.";
 const NARROW_PATTERN: &str = "Recreate it on every replica with a pattern that matches no name with `__` after the target's. Otherwise it reads the candidate and the old table too.";
 const POLICY_WAYS: &str = "Never drop the policy. With RowPolicy accepted it filters the new table, but not the candidate: grant its users single tables, not db.*. Or create it on db.*, or on a candidate that you name and load yourself.";
 
@@ -205,6 +206,11 @@ fn of_definition(
         let reads = usage.reads(&table) || (loads && definition.engine == "Dictionary");
         if reads {
             found.push(match swap.map(|swap| swap.against_reader(usage)) {
+                // Another table has other block numbers, and replaced partitions get new ones.
+                _ if usage.refresh() == Some(Refresh::AppendsNewRows) => (
+                    format!("reads {name} with APPEND INCREMENTAL, and would skip or repeat rows"),
+                    Bar::Broken(Rule::B9, RESTART_CURSOR),
+                ),
                 Some(Some(why)) => breaking(rule, "reads", name, &why),
                 Some(None) if definition.engine == "View" => {
                     (format!("reads {name} (the candidate keeps every column that it uses)"), Bar::Told)
@@ -214,7 +220,7 @@ fn of_definition(
         }
         if usage.writes(&table) || (reads && definition.engine == "Buffer") {
             found.push(match swap.and_then(|swap| swap.against_writer(usage)) {
-                _ if usage.overwrites() => {
+                _ if usage.refresh() == Some(Refresh::Overwrites) => {
                     (format!("overwrites {name} at each refresh"), Bar::Broken(Rule::B9, STOP_REFRESH))
                 }
                 Some(why) => breaking(rule, "writes to", name, &why),
