@@ -62,7 +62,9 @@ pub(crate) fn member_endpoint(template: &str, row: &ClusterRow) -> Option<Endpoi
         None => rest.to_owned(),
         Some(after) => {
             let domain = after.split(':').next()?;
-            let host = row.host.strip_suffix(domain).filter(|_| domain.starts_with('.')).unwrap_or(&row.host);
+            let pod = official_pod(&row.host);
+            let mut names = std::iter::once(&row.host).chain(&pod).filter(|_| domain.starts_with('.'));
+            let host = names.find_map(|name| name.strip_suffix(domain)).unwrap_or(&row.host);
             let is_label = |label: &str| {
                 !label.is_empty() && label.bytes().all(|b| b.is_ascii_alphanumeric() || b"-_".contains(&b))
             };
@@ -73,6 +75,16 @@ pub(crate) fn member_endpoint(template: &str, row: &ClusterRow) -> Option<Endpoi
         }
     };
     Endpoint::parse(&format!("{scheme}://{name}")).filter(|_| !name.contains('{'))
+}
+
+/// Newer releases of the official operator list a server under a Service for the traffic between servers, such as
+/// `db-clickhouse-internal-0-1.NAMESPACE.svc`. This gives the name of its pod, which clients use and older releases list.
+pub(crate) fn official_pod(host: &str) -> Option<String> {
+    let (service, domain) = host.split_once('.')?;
+    let (installation, place) = service.rsplit_once("-clickhouse-internal-")?;
+    let (shard, replica) = place.split_once('-')?;
+    (shard.parse::<u32>().is_ok() && replica.parse::<u32>().is_ok())
+        .then(|| format!("{installation}-clickhouse-{place}-0.{installation}-clickhouse-headless.{domain}"))
 }
 
 /// The cluster as `discovery.endpoint` lists it, or else the first known replica that does. `open` makes a connection.
@@ -118,6 +130,24 @@ mod tests {
         let row =
             ClusterRow { shard: 2, replica: 3, host, port: 9000, is_local: false, internal_replication };
         member_endpoint(template, &row).map(|endpoint| endpoint.label().to_owned())
+    }
+
+    // proves: X-1
+    #[test]
+    fn a_template_for_the_pods_of_the_official_operator_outlasts_its_new_host_names() {
+        const PODS: &str = "https://{host}.db-clickhouse-headless.ch.svc.cluster.local:8443";
+        const POD: &str = "db-clickhouse-0-1-0.db-clickhouse-headless.ch.svc.cluster.local";
+        const SERVICE: &str = "db-clickhouse-internal-0-1.ch.svc.cluster.local";
+        for (template, host, name) in [
+            (PODS, POD, POD),
+            (PODS, SERVICE, POD),
+            ("https://{host}.ch.svc.cluster.local:8443", SERVICE, SERVICE),
+            ("https://{host}:8443", SERVICE, SERVICE),
+        ] {
+            assert_eq!(filled(template, host), Some(format!("{name}:8443")));
+        }
+        let elsewhere = filled(PODS, "db-clickhouse-internal-0-1.example").expect("an endpoint");
+        assert!(elsewhere.ends_with(".db-clickhouse-headless.ch.svc.cluster.local:8443"), "{elsewhere}");
     }
 
     // proves: X-1

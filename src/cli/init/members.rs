@@ -4,7 +4,7 @@ use super::Given;
 use super::login::{Address, ip, is_loopback};
 use crate::clickhouse::catalog::probe::{ServerProbe, probe};
 use crate::clickhouse::catalog::survey::KnownCluster;
-use crate::cluster_access::discovery::member_endpoint;
+use crate::cluster_access::discovery::{member_endpoint, official_pod};
 use futures::future::join_all;
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::inventory::{ClusterRow, row_name};
@@ -104,8 +104,8 @@ fn not_found(cluster: &KnownCluster, row: &ClusterRow) -> String {
     )
 }
 
-/// Where a member may listen, likeliest first. The password goes to these, so they have only the cluster's own hosts, ports
-/// that it reported or that the user gave, and the user's scheme.
+/// Where a member may listen, likeliest first. The password goes to these, so they have only the cluster's own hosts or their
+/// pods, ports that it reported or that the user gave, and the user's scheme.
 fn candidates(given: &Address, row: &ClusterRow, domain: Option<&str>, ports: &[(u16, u16)]) -> Vec<Address> {
     let host = match domain {
         _ if is_loopback(&row.host) && !is_loopback(&given.host) => given.host.clone(),
@@ -113,9 +113,12 @@ fn candidates(given: &Address, row: &ClusterRow, domain: Option<&str>, ports: &[
         _ => row.host.clone(),
     };
     let reported = ports.iter().filter(|(native, _)| *native == row.port).chain(ports.first());
+    let http_ports = Vec::from_iter(reported.map(|(_, http)| *http).chain([given.port]));
     let mut found = Vec::new();
+    // Certificates for clients have the name of the pod.
+    let hosts = Vec::from_iter(official_pod(&host).into_iter().chain([host]));
     for address in
-        reported.map(|(_, http)| *http).chain([given.port]).filter_map(|port| given.beside(&host, port))
+        hosts.iter().flat_map(|host| http_ports.iter().filter_map(|port| given.beside(host, *port)))
     {
         if !found.contains(&address) {
             found.push(address);
@@ -158,6 +161,28 @@ mod tests {
         };
         let found = candidates(&Address::parse("", given).unwrap(), &row, domain, ports);
         found.iter().map(Address::to_string).collect()
+    }
+
+    // proves: X-1
+    #[test]
+    fn a_server_of_the_official_operator_is_reached_under_the_name_of_its_pod() {
+        const DOMAIN: &str = "db-clickhouse-headless.ch.svc.cluster.local:8443";
+        let given = Address::parse("", &format!("https://{DOMAIN}")).unwrap();
+        let member = |index: u32| {
+            let row = ClusterRow {
+                shard: 1,
+                replica: index + 1,
+                host: format!("db-clickhouse-internal-0-{index}.ch.svc.cluster.local"),
+                port: 9001,
+                is_local: false,
+                internal_replication: Some(true),
+            };
+            let address = candidates(&given, &row, None, &[]).remove(0);
+            assert_eq!(address.to_string(), format!("https://db-clickhouse-0-{index}-0.{DOMAIN}"));
+            Member { row, address, server: Err(String::new()) }
+        };
+        let (_, template) = discovery(&given, &[member(0), member(1)]).unwrap();
+        assert_eq!(template, format!("https://{{host}}.{DOMAIN}"));
     }
 
     #[test]

@@ -7,7 +7,7 @@ use crate::rollback::cluster_condition;
 use crate::shapes::UNEVEN;
 use crate::stage::{SOON, SPACE, Stage, expect};
 use publication_e2e::Result;
-use publication_e2e::cluster::{COLUMNS, SHARDED};
+use publication_e2e::cluster::{COLUMNS, Member, SHARDED};
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, Publication, merge};
 use publication_e2e::membership::Discovered;
@@ -20,6 +20,7 @@ pub const CASES: &[Case] = &[
     case("shards_are_followed", UNEVEN, |s| Box::pin(shards(s))),
     case("servers_join_after_the_load", UNEVEN, |s| Box::pin(after_the_load(s))),
     case("outdated_replica_is_followed", 2, |s| Box::pin(outdated(s))),
+    case("renamed_hosts_are_followed", 2, |s| Box::pin(renamed_hosts(s))),
     case("strangers_are_not_followed", 2, |s| Box::pin(strangers(s))),
     case("copied_retired_table_is_dropped", 2, |s| Box::pin(copied_retired_table(s))),
 ];
@@ -102,6 +103,28 @@ pub async fn cluster_says(s: &Stage, words: &str) -> Result<()> {
 async fn binding(s: &Stage) -> Result<String> {
     let row = "SELECT payload, _version FROM publication.publication_authority WHERE target_key = 'facade'";
     s.env.cluster.sql(0, row).await
+}
+
+/// An upgrade of the official operator gives every server another name in `remote_servers`.
+// proves: X-2
+async fn renamed_hosts(s: &mut Stage) -> Result<()> {
+    let _endpoints = follow(s).await?;
+    publish(s, 1, &[&[0, 1]], json!({"retain": {"seconds": 3600}})).await?;
+    let replica = |member: &Member| {
+        format!("<replica><host>localhost</host><port>{}</port></replica>", member.spec.tcp_port)
+    };
+    let replicas = String::from_iter(s.env.cluster.members.iter().map(replica));
+    let shard = format!("<shard><internal_replication>true</internal_replication>{replicas}</shard>");
+    for member in &s.env.cluster.members {
+        member
+            .configure(&format!(r#"<remote_servers replace="1"><main>{shard}</main></remote_servers>"#))
+            .await?;
+    }
+    publish(s, 2, &[&[0, 1]], json!({"retain": {"seconds": 3600}})).await?;
+    let is_renamed = |it: &Value| (it["status"]["members"][1]["host"] == "localhost").then_some(());
+    s.env.wait_for(Kind::Cluster, PLATFORM, CLUSTER_OBJECT, SOON, "the new names", is_renamed).await?;
+    s.shell(&format!("publication-operator rollback {}.orders -n {SPACE} --timeout 2m", s.database)).await?;
+    has_generation(s, 1, &[&[0, 1]]).await
 }
 
 // proves: X-1, X-2, X-3

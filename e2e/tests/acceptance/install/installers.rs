@@ -10,6 +10,7 @@ use publication_e2e::cluster::{ADMIN, Installation, Installer, Member, literal, 
 use publication_e2e::error::Context;
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{PLATFORM, Publication, condition};
+use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::zookeeper::ZooKeeper;
 use publication_e2e::{Result, paths};
 use serde_json::{Value, json};
@@ -17,6 +18,7 @@ use serde_json::{Value, json};
 pub const CASES: &[Case] = &[
     case("installers_altinity", 2, |s| Box::pin(altinity(s))),
     case("installers_official", 2, |s| Box::pin(official(s))),
+    case("installers_official_scales_down", 2, |s| Box::pin(official_scales_down(s))),
     case("installers_bitnami", 2, |s| Box::pin(bitnami(s))),
 ];
 
@@ -52,8 +54,9 @@ impl Site {
         let installer = format!("{:?}", self.servers.installer).to_lowercase();
         let (_, rest) = self
             .guide
-            .split_once(&format!("<!-- snippet: {installer}-{name} -->\n```yaml\n"))
+            .split_once(&format!("<!-- snippet: {installer}-{name} -->\n```"))
             .context(name.to_owned())?;
+        let (_language, rest) = rest.split_once('\n').context(name.to_owned())?;
         Ok(rest.split_once("\n```").context(name.to_owned())?.0.to_owned())
     }
 
@@ -163,6 +166,10 @@ impl Site {
                 &TARGET,
             )?;
         }
+        self.remove(s).await
+    }
+
+    async fn remove(&self, s: &Stage) -> Result<()> {
         s.env.control_plane.forget_publications().await?;
         s.env.control_plane.delete(Kind::Cluster, PLATFORM, &self.name).await?;
         s.env.control_plane.wait_gone(Kind::Cluster, PLATFORM, &self.name, SOON).await
@@ -218,6 +225,61 @@ async fn official(s: &mut Stage) -> Result<()> {
     expect("the message of Ready", &site.add_snippets(s, &["keeper-map"]).await?.as_str(), &"")?;
     contains(&site.apply(s, 0).await?, "add access[0].rebuildUser")?;
     site.publish(s).await
+}
+
+/// The installer removes a replica from `remote_servers` and from the `Replicated` databases, but not from their tables.
+// proves: X-2
+async fn official_scales_down(s: &mut Stage) -> Result<()> {
+    let mut site = Site::start(s, Installer::Official, &[3]).await?;
+    for member in 0..3 {
+        site.servers.add(member, &site.snippet("grant-option")?)?;
+    }
+    site.servers.cluster.sql_everywhere("SYSTEM RELOAD CONFIG").await?;
+    site.set_up(s).await?;
+    site.add_snippets(s, &["keeper-map"]).await?;
+    let cluster = &mut site.servers.cluster;
+    for (table, rows) in [(TARGET, 3), (CANDIDATE, 5)] {
+        cluster
+            .create_table(
+                "default",
+                table,
+                "(id UInt64, value String) ENGINE = ReplicatedMergeTree ORDER BY id",
+            )
+            .await?;
+        cluster.load_shards("default", table, &[rows], 0).await?;
+    }
+    cluster.member_mut(2)?.stop().await?;
+    let kept = &cluster.members[..2];
+    let replica = |it: &Member| {
+        format!("<replica><host>{}</host><port>{}</port></replica>", it.spec.host, it.spec.tcp_port)
+    };
+    let replicas = String::from_iter(kept.iter().map(replica));
+    let shard = format!(
+        "<secret>test</secret><shard><internal_replication>true</internal_replication>{replicas}</shard>"
+    );
+    for member in kept {
+        member
+            .configure(&format!(r#"<remote_servers replace="1"><default>{shard}</default></remote_servers>"#))
+            .await?;
+    }
+    eventually(SOON, "the server's Keeper session has ended", || async {
+        let dropped = kept[0].sql("SYSTEM DROP DATABASE REPLICA '0|2' FROM DATABASE default").await;
+        Ok(Seen::when(dropped.is_ok(), format!("{dropped:?}")))
+    })
+    .await?;
+
+    let mut manifest = Publication::new(SPACE, &site.name, "default", TARGET, 5).manifest();
+    manifest["spec"]["clusterRef"]["name"] = site.name.as_str().into();
+    s.env.apply(&manifest).await?;
+    let advises = |it: &Value| it["status"].to_string().contains("SYSTEM DROP REPLICA").then_some(());
+    s.wait(&site.name, "the advice", advises).await?;
+    site.servers.cluster.sql(0, &site.snippet("drop-replica")?).await?;
+    s.env.wait_outcome(SPACE, &site.name, "Succeeded", SOON).await?;
+    for member in 0..2 {
+        let rows = site.servers.cluster.sql(member, &format!("SELECT count() FROM default.{TARGET}")).await?;
+        expect("rows", &rows.trim(), &"5")?;
+    }
+    site.remove(s).await
 }
 
 /// `internal_replication` is off, and the replicas query each other as the administrator.
