@@ -30,7 +30,7 @@ import chdb
 
 DIRECTORY, PORT, SERVER_UUID, *PEER_PORTS = sys.argv[1:]
 SOURCE = f"{DIRECTORY}/data?config-file={DIRECTORY}/config.xml"
-NOT_SETTINGS = {"database", "default_format", "query_id", "wait_end_of_query"}
+NOT_SETTINGS = {"database", "default_format", "query_id", "run_query_in_background", "wait_end_of_query"}
 VERSION = Path(DIRECTORY, "version")
 ADMIN = "default"
 QUEUE = "default.distributed_ddl_queue"

@@ -5,6 +5,7 @@ use super::order::Sorting;
 use super::session::{only_on, text};
 use super::target::{Replica, columns, groups, replicas};
 use super::{Error, Query, Result, Route, Session, Target, Upload};
+use crate::clickhouse::transport::settings::NO_CONDITION_CACHE;
 use publication_protocol::sql::engine::Engine;
 use publication_protocol::sql::quoting::{identifier, literal};
 use publication_protocol::sql::shape::Shape;
@@ -29,9 +30,9 @@ const IN_ORDER: &[(&str, &str)] = &[
     ("parallelize_output_from_storages", "0"),
     ("input_format_parquet_preserve_order", "1"),
 ];
-/// Where the server has these settings, they override `insert_deduplicate`.
-const DEDUPLICATION: &str =
-    "SELECT name FROM system.settings WHERE name IN ('deduplicate_insert', 'deduplicate_insert_select')";
+/// Only some versions have these settings. The first two override `insert_deduplicate`.
+const NEWER: [(&str, &str); 3] =
+    [("deduplicate_insert", "disable"), ("deduplicate_insert_select", "disable"), NO_CONDITION_CACHE];
 /// Each server copies the structure from its own target, so one that has none creates nothing and answers with [`NO_TABLE`].
 /// ClickHouse refuses this value from 26.11 on.
 const FROM_OWN_TARGET: (&str, &str) = ("distributed_ddl_entry_format_version", "2");
@@ -160,8 +161,10 @@ impl<'a> Candidate<'a> {
                 )
             }
         };
-        let newer = self.session.names(DEDUPLICATION).await?;
-        let newer = newer.iter().map(|name| (name.as_str(), "disable"));
+        let names = NEWER.map(|(name, _)| literal(name)).join(", ");
+        let known =
+            self.session.names(&format!("SELECT name FROM system.settings WHERE name IN ({names})")).await?;
+        let newer = NEWER.into_iter().filter(|(name, _)| known.iter().any(|its| its == name));
         let is_ordered = self.target.merges_rows();
         // With a parallel INSERT each shard may keep the rows that it read, whatever the sharding key says.
         let settings = |parallel| {

@@ -6,7 +6,7 @@ use super::target::Column;
 use super::{Error, Result};
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::error::ServerError;
-use crate::clickhouse::transport::settings::CANARY;
+use crate::clickhouse::transport::settings::{CANARY, PLAIN_ANSWERS};
 use crate::clickhouse::transport::tls::{TlsMaterial, client_config};
 use base64::Engine as _;
 use http_body_util::combinators::UnsyncBoxBody;
@@ -124,8 +124,8 @@ pub(crate) struct Session {
     authorization: String,
     /// How often a load reports its progress. Unset until one is cut, because nginx refuses more than 4 KB of headers.
     heartbeat: OnceLock<Duration>,
-    /// It is set once the server has shown that the settings in the URL reach it.
-    gets_settings: OnceLock<()>,
+    /// The settings that this user needs for plain answers. It is set once the server has shown that the settings in the URL reach it.
+    pins: OnceLock<&'static [(&'static str, &'static str)]>,
 }
 
 /// An error that the server reported.
@@ -182,7 +182,7 @@ impl Session {
             label,
             authorization: format!("Basic {basic}"),
             heartbeat: OnceLock::new(),
-            gets_settings: OnceLock::new(),
+            pins: OnceLock::new(),
         })
     }
 
@@ -209,7 +209,7 @@ impl Session {
     ) -> Result<Vec<T>> {
         let body = self.bounded(sql, &[AS_JSON, settings].concat()).await?;
         let rows: serde_json::Result<Vec<T>> = body.lines().map(serde_json::from_str).collect();
-        rows.map_err(|_| Error::Unavailable(format!("{} did not answer with the expected rows", self.label)))
+        rows.map_err(|_| self.unexpected())
     }
 
     /// The column `name` of one of our own reads.
@@ -304,20 +304,31 @@ impl Session {
         sql: Body,
         settings: &[(&str, &str)],
     ) -> Result<std::result::Result<String, Exception>> {
-        if self.gets_settings.get().is_none() {
-            let test = format!("SELECT getSetting('{}') = {} FORMAT TabSeparated", CANARY.0, CANARY.1);
-            match self.post(text(&test), &[CANARY, ("extremes", "0")]).await? {
+        let test = format!("SELECT getSetting('{}') = {} FORMAT TabSeparated", CANARY.0, CANARY.1);
+        // Older servers refuse the pins, so they are sent only if the answer without them is neither 0 nor 1.
+        for pins in [&[], PLAIN_ANSWERS] {
+            if self.pins.get().is_some() {
+                break;
+            }
+            let settings = [&[CANARY, ("extremes", "0")], pins].concat();
+            match self.post(text(&test), &settings).await? {
+                Ok(answer) if answer.trim() == "1" => _ = self.pins.set(pins),
                 Ok(answer) if answer.trim() == "0" => {
                     return Err(Error::Refused(format!(
                         "a proxy at {} drops the settings in the URL, as chproxy does, and no load is safe without them. Use the URL of a server",
                         self.label
                     )));
                 }
-                Ok(_) => self.gets_settings.get_or_init(|| ()),
-                Err(exception) => return Ok(Err(exception)),
-            };
+                Err(exception) if pins.is_empty() => return Ok(Err(exception)),
+                _ => {}
+            }
         }
-        self.post(sql, settings).await
+        let pins = self.pins.get().ok_or_else(|| self.unexpected())?;
+        self.post(sql, &[settings, pins].concat()).await
+    }
+
+    fn unexpected(&self) -> Error {
+        Error::Unavailable(format!("{} did not answer with the expected rows", self.label))
     }
 
     async fn post(

@@ -18,6 +18,7 @@ mod newest_bed;
 mod newest_engine;
 mod newest_grants;
 mod newest_partitions;
+mod newest_profiles;
 mod newest_publications;
 mod newest_rebuilds;
 mod preflight;

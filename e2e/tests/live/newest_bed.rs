@@ -116,9 +116,14 @@ impl Bed {
 
     /// The exit code and the output of a command, whose own login has all rights.
     pub async fn run(&self, args: &[&str]) -> (Option<i32>, String) {
+        self.run_as("default", args).await
+    }
+
+    /// The same with this user's login.
+    pub async fn run_as(&self, user: &str, args: &[&str]) -> (Option<i32>, String) {
         let mut command = tokio::process::Command::new(paths::operator().unwrap());
         command.args(args).env("KUBECONFIG", self.env.control_plane.kubeconfig());
-        command.env("CLICKHOUSE_URL", self.env.proxies[0].url()).env("CLICKHOUSE_USER", "default");
+        command.env("CLICKHOUSE_URL", self.env.proxies[0].url()).env("CLICKHOUSE_USER", user);
         let output = command.output().await.unwrap();
         let [said, complained] = [&output.stdout, &output.stderr].map(|text| String::from_utf8_lossy(text));
         (output.status.code(), format!("{said}{complained}"))

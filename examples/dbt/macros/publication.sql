@@ -257,7 +257,7 @@
 {% macro publication_has_shards() %}
   {%- set cluster = adapter.get_clickhouse_cluster_name() -%}
   {{ return(cluster and run_query('select count() from cluster('
-    ~ context.get('publication', context).publication_literal(cluster[1:-1]) ~ ', system.one)').rows[0][0] | int > 1) }}
+    ~ context.get('publication', context).publication_literal(cluster[1:-1]) ~ ', view(select 1 as one))').rows[0][0] | int > 1) }}
 {% endmacro %}
 
 {% macro publication_refuse_double_writes() %}
@@ -371,7 +371,7 @@
     {%- if engine.startswith('Replicated') -%}
       {{ return(true) }}
     {%- elif cluster and engine.endswith('MergeTree') and rows == 0 and run_query(
-      'select name from clusterAllReplicas(' ~ own.publication_literal(cluster[1:-1]) ~ ', system.tables)' ~ which ~ ' and total_rows > 0').rows -%}
+      'select name from clusterAllReplicas(' ~ own.publication_literal(cluster[1:-1]) ~ ', view(select name from system.tables' ~ which ~ ' and total_rows > 0))').rows -%}
       {% do exceptions.raise_compiler_error(
         schema ~ '.' ~ name ~ ' is empty on this server, but has rows on another. Give it a Replicated engine, '
         ~ 'or connect to the server that has its rows.') %}
@@ -387,8 +387,8 @@
   {%- set merges = not modules.re.match('\\s*(Replicated)?MergeTree', config.get('engine', 'MergeTree')) -%}
   {%- set sorted = merges and local and context.get('publication', context).publication_sorted(local, sql, columns) -%}
   {%- set own_settings = adapter.get_model_query_settings(model) -%}
-  {#- Where the server has these settings, they override insert_deduplicate. -#}
-  {%- set optional = {'deduplicate_insert': "'disable'", 'deduplicate_insert_select': "'disable'"} -%}
+  {#- Only some versions have these settings. Two override insert_deduplicate, and the cache can skip rows that match. -#}
+  {%- set optional = {'deduplicate_insert': "'disable'", 'deduplicate_insert_select': "'disable'", 'use_query_condition_cache': 0} -%}
   {%- if sorted and 'external_sort' not in sql ~ own_settings -%}
     {% do optional.update(max_bytes_before_external_sort=2 ** 28, max_bytes_ratio_before_external_sort=0, prefer_external_sort_block_bytes=2 ** 20) %}
   {%- endif -%}

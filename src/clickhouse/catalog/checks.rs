@@ -1,10 +1,12 @@
 //! reads the content version, and runs the queries of a check. Numbers only: the protocol judges.
 
+use crate::clickhouse::ddl::partitions::names;
 use crate::clickhouse::rows::rows;
 use crate::clickhouse::sql;
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
 use crate::clickhouse::transport::long::QueryLimits;
+use crate::clickhouse::transport::settings::NO_CONDITION_CACHE;
 use futures::future::try_join_all;
 use publication_protocol::admission::checks::{
     Column, ContentAnswer, ContentAsk, Job, Measurement, MemberContent, Query, Reading, Scan, TableContent,
@@ -110,6 +112,10 @@ async fn reading(
     let endpoint = connection.endpoint_of(&query.server).await.ok_or(ReadFailure::Unavailable)?;
     let text = sql::checks::scan(&query.scan).ok_or(ReadFailure::Malformed)?;
     let mut settings = vec![("log_comment", format!("publication check {check}"))];
+    let (cache, off) = NO_CONDITION_CACHE;
+    if !names(login, endpoint, &sql::partitions::changeable(&[cache], false)).await?.is_empty() {
+        settings.push((cache, off.to_owned()));
+    }
     if let Scan::Sql(_, candidate, target) = &query.scan {
         settings.push(("database", candidate.database.clone()));
         settings.push(("param_candidate", candidate.table.clone()));

@@ -2,6 +2,7 @@
 
 use crate::clickhouse::ddl::partitions::FLATTEN;
 use crate::clickhouse::transport::heartbeat;
+use crate::clickhouse::transport::settings::{NO_CONDITION_CACHE, PLAIN_ANSWERS};
 use publication_protocol::driver::rebuild::port::{Effort, NewTable};
 use publication_protocol::rebuild::chunk::Chunk;
 use publication_protocol::rebuild::memory::{BLOCK, Writing};
@@ -30,12 +31,14 @@ pub(super) const WITH_SETTINGS: (&str, &str) = ("readonly", "2");
 pub(super) const MERGING: (&str, &str) = ("max_block_size", "8192");
 
 /// Only some versions have these settings.
-pub(super) const NEWER: [(&str, &str); 3] = [
+pub(super) const NEWER: [(&str, &str); 5] = [
     // These two override `insert_deduplicate`.
     ("deduplicate_insert", "disable"),
     ("deduplicate_insert_select", "disable"),
-    // What an earlier query has not seen, for a row policy or a lightweight DELETE, must not be skipped.
-    ("use_query_condition_cache", "0"),
+    NO_CONDITION_CACHE,
+    // A copy can be the first request of the `rebuildUser`, so no read has shown yet whether it needs these.
+    PLAIN_ANSWERS[0],
+    PLAIN_ANSWERS[1],
 ];
 
 /// Only a lightweight DELETE gets this one. It would otherwise be free to write a patch, which no mutation lists.

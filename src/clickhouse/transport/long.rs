@@ -1,5 +1,6 @@
 //! a read that may take minutes. It is read-only, has limits of its own, and ends when its connection is closed.
 
+use super::plain_answers::Pins;
 use super::silence::without_exception;
 use super::wire::Wire;
 use super::{Endpoint, Transport, all_rows, failure, quietly, settings};
@@ -47,12 +48,24 @@ impl Transport {
         limits: QueryLimits,
         more: Vec<(&'static str, String)>,
     ) -> Result<Vec<T>, ReadFailure> {
+        let read = |pins| self.read_long_once(endpoint, sql, limits, more.clone(), pins);
+        self.plain_answers.read(endpoint, read).await
+    }
+
+    async fn read_long_once<T: RowOwned + RowRead + Read>(
+        &self,
+        endpoint: &Endpoint,
+        sql: &Sql,
+        limits: QueryLimits,
+        more: Vec<(&'static str, String)>,
+        pins: Pins,
+    ) -> Result<Vec<T>, ReadFailure> {
         let wire = Wire::of_rows(T::LONG_ANSWER_BYTES_MAX);
         let all = settings::read(limits.time, self.timeouts.ddl_wait)
             .into_iter()
             .chain(limits.settings())
             .chain(more);
-        let client = all.fold(self.client(endpoint, &wire, false), |client, (name, value)| {
+        let client = all.fold(self.client(endpoint, &wire, false, pins), |client, (name, value)| {
             client.with_setting(name, value)
         });
         let rows =

@@ -17,6 +17,7 @@ pub(crate) mod long;
 mod meter;
 mod pace;
 pub(super) mod permit;
+mod plain_answers;
 pub(crate) mod settings;
 mod silence;
 pub(crate) mod tls;
@@ -33,6 +34,7 @@ use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
 use idle::{Idle, Line};
 use pace::Pace;
+use plain_answers::{Pins, PlainAnswers};
 use publication_protocol::authority::refusal::ErrorResponse;
 use publication_protocol::observation::failure::{ReadFailure, Silence};
 use publication_protocol::rebuild::redesign::clue::Clue;
@@ -151,6 +153,7 @@ pub(super) struct Transport {
     headers: Headers,
     timeouts: Timeouts,
     pace: Pace,
+    plain_answers: PlainAnswers,
     /// None: every read has a connection of its own.
     idle: Option<Idle>,
     /// What the last error of a statement or of a long read has pointed to.
@@ -172,7 +175,15 @@ impl Transport {
             .https_or_http()
             .enable_http1()
             .wrap_connector(http);
-        Self { connector, headers, timeouts, pace: Pace::default(), idle: None, clue: Mutex::default() }
+        Self {
+            connector,
+            headers,
+            timeouts,
+            pace: Pace::default(),
+            plain_answers: PlainAnswers::default(),
+            idle: None,
+            clue: Mutex::default(),
+        }
     }
 
     pub(super) fn reuse_connections(&mut self) {
@@ -183,7 +194,7 @@ impl Transport {
         &self.timeouts
     }
 
-    fn client(&self, endpoint: &Endpoint, wire: &Wire, keep_open: bool) -> Client {
+    fn client(&self, endpoint: &Endpoint, wire: &Wire, keep_open: bool, pins: Pins) -> Client {
         let connector =
             Connector { inner: self.connector.clone(), timeout: self.timeouts.connect, wire: wire.clone() };
         let mut http = legacy::Client::builder(TokioExecutor::new());
@@ -197,6 +208,7 @@ impl Transport {
             .build(connector);
         let client =
             Client::with_http_client(http).with_url(&endpoint.url).with_setting("wait_end_of_query", "1");
+        let client = pins.iter().fold(client, |client, (name, value)| client.with_setting(*name, *value));
         self.headers.0.iter().fold(client, |client, (name, value)| client.with_header(*name, value.clone()))
     }
 
@@ -206,10 +218,11 @@ impl Transport {
         T: RowOwned + RowRead + Read,
         C: Default + Extend<T>,
     {
-        self.pace.read(endpoint.label(), self.timeouts.read, || self.read_once::<T, C>(endpoint, sql)).await
+        let read = || self.plain_answers.read(endpoint, |pins| self.read_once::<T, C>(endpoint, sql, pins));
+        self.pace.read(endpoint.label(), self.timeouts.read, read).await
     }
 
-    async fn read_once<T, C>(&self, endpoint: &Endpoint, sql: &Sql) -> Result<C, ReadFailure>
+    async fn read_once<T, C>(&self, endpoint: &Endpoint, sql: &Sql, pins: Pins) -> Result<C, ReadFailure>
     where
         T: RowOwned + RowRead + Read,
         C: Default + Extend<T>,
@@ -225,7 +238,7 @@ impl Transport {
         let wire = Wire::of_rows(READ_BYTES_MAX);
         let client = settings::read(self.timeouts.read, self.timeouts.ddl_wait)
             .into_iter()
-            .fold(self.client(endpoint, &wire, self.idle.is_some()), |client, (name, value)| {
+            .fold(self.client(endpoint, &wire, self.idle.is_some(), pins), |client, (name, value)| {
                 client.with_setting(name, value)
             })
             .with_setting(settings::JSON_NUMBERS.0, settings::JSON_NUMBERS.1);
@@ -263,8 +276,9 @@ impl Transport {
             idle.close(endpoint.label());
         }
         let wire = Wire::new(ONE_SHOT_BYTES_MAX, gate);
+        let pins = self.plain_answers.pins(endpoint);
         let client =
-            settings.into_iter().fold(self.client(endpoint, &wire, false), |client, (name, value)| {
+            settings.into_iter().fold(self.client(endpoint, &wire, false, pins), |client, (name, value)| {
                 client.with_setting(name, value)
             });
         let result = tokio::time::timeout(deadline, quietly(whole_body(&client, sql))).await;

@@ -1,5 +1,5 @@
-//! The settings that bound and disarm each kind of call. All of them exist on every supported server line: an
-//! unknown one would be refused (115).
+//! The settings that bound and disarm each kind of call. A server refuses one that it does not know (115), so all of them exist on
+//! every supported version, unless their comment says otherwise.
 
 use publication_protocol::types::identity::CorrelationToken;
 use std::time::Duration;
@@ -15,6 +15,14 @@ pub(super) const JSON_NUMBERS: (&str, &str) = ("output_format_json_quote_64bit_i
 
 /// No profile is likely to have this value, so a query that sees it knows that its settings have arrived (B-11).
 pub(crate) const CANARY: (&str, &str) = ("handshake_timeout_ms", "999");
+
+/// From 26.8. With these the server answers when the statement has ended, and in the format that was asked for.
+pub(crate) const PLAIN_ANSWERS: &[(&str, &str)] =
+    &[("run_query_in_background", "0"), ("framing_output_format", "None")];
+
+/// From 25.3. The cache skips the rows in which an earlier query with the same condition has found nothing, even if that query
+/// saw only some of them, as with SAMPLE, a row policy or a lightweight DELETE.
+pub(crate) const NO_CONDITION_CACHE: (&str, &str) = ("use_query_condition_cache", "0");
 
 /// Profile settings that would change the rows, the types or the meaning of a query, each with the server's default. Limits
 /// that throw (memory, rows read, concurrent queries) are the platform's to set, and are not in here.

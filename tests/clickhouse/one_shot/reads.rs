@@ -82,7 +82,9 @@ async fn reads_are_bounded() {
         let message = read_failures(&read.failures).unwrap().message;
         assert!(!message.contains("garbage") && !message.contains(SECRET_VALUE), "{message}");
         assert!(started.elapsed() < Duration::from_secs(3), "{script:?}");
-        assert_eq!(server.counts().0, 1, "{script:?}");
+        // A success without rows is asked for once more, with the settings against the profiles that cause it.
+        let requests = if expected == NoAnswer(Silence::NotClickHouse(200)) { 2 } else { 1 };
+        assert_eq!(server.counts().0, requests, "{script:?}");
     }
 }
 
