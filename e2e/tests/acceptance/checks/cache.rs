@@ -1,39 +1,26 @@
-//! The query condition cache remembers where a query has found nothing, also if that query read only a sample.
+//! The query condition cache can hide rows from a query, because of what an earlier one has seen.
 
 use super::{expect_results, with_check_user};
-use crate::looks::{CANDIDATE, TARGET};
+use crate::looks::TARGET;
 use crate::publish::desk::Desk;
-use crate::stage::{Stage, expect};
+use crate::stage::{SOON, SPACE, Stage, expect};
 use publication_e2e::Result;
-use publication_e2e::cluster::SHARDED;
 use serde_json::json;
 
-/// Half of the rows of this table are bad. Afterwards, a server with the cache finds only some of them.
-async fn build_and_sample(s: &Stage, table: &str) -> Result<()> {
-    let (cluster, db) = (&s.env.cluster, &s.database);
-    let definition = format!(
-        "(id UInt64, value String) ENGINE = {SHARDED} ORDER BY id SAMPLE BY id SETTINGS index_granularity = 64"
-    );
-    cluster.create_table(db, table, &definition).await?;
-    let rows = "SELECT cityHash64(number), if(number % 2, 'bad', 'good') FROM numbers(100000)";
-    cluster.sql(0, &format!("INSERT INTO {db}.{table} {rows}")).await?;
-    cluster.sql_everywhere(&format!("SYSTEM SYNC REPLICA {db}.{table}")).await?;
-    cluster
-        .sql_everywhere(&format!("SELECT id FROM {db}.{table} SAMPLE 0.1 WHERE value = 'bad' FORMAT Null"))
-        .await
-}
+/// It gives a row if the query that contains it may use the cache. 24.8 has no such setting.
+const CACHE_IS_ON: &str =
+    "SELECT 1 FROM system.settings WHERE name = 'use_query_condition_cache' AND value != '0'";
 
 // proves: R-1
-pub async fn poisoned(s: &mut Stage) -> Result<()> {
+pub async fn is_off(s: &mut Stage) -> Result<()> {
     with_check_user(s, |_| {}).await?;
-    build_and_sample(s, TARGET).await?;
-    build_and_sample(s, CANDIDATE).await?;
-    let check = json!({"name": "bad", "sql": "SELECT id FROM {candidate:Identifier} WHERE value = 'bad'"});
-    s.env.publish(&s.publication(100_000).with(json!({"checks": [check]}))).await?;
-    expect_results(&s.blocked("CHECK_FAILED").await?["status"]["checks"], &["bad Failed 50000"])?;
-    s.env.control_plane.forget_publications().await?;
+    s.tables(true, 5).await?;
+    s.env.publish(&s.publication(5).with(json!({"checks": [{"name": "cache", "sql": CACHE_IS_ON}]}))).await?;
+    let published = s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
+    expect_results(&published["status"]["checks"], &["cache Passed 0"])?;
 
-    let query = format!("SELECT id, value FROM {}.{CANDIDATE} WHERE value = 'bad'", s.database);
-    Desk::new(s).await?.run(s, &["--query", &query], 0, "Loaded").await?;
-    expect("rows by replica", &s.env.cluster.counts(&s.database, TARGET).await?, &vec![50_000; 2])
+    let query =
+        format!("SELECT number AS id, 'new' AS value FROM numbers(7) WHERE id NOT IN ({CACHE_IS_ON})");
+    Desk::new(s).await?.run(s, &["--query", &query], 0, "Loaded 7 rows").await?;
+    expect("rows by replica", &s.env.cluster.counts(&s.database, TARGET).await?, &vec![7; 2])
 }

@@ -24,7 +24,7 @@ const CASES: &[Case] = &[
     case("checks_of_every_kind_fail_and_pass", 2, |s| Box::pin(every_kind(s))).by_default(),
     case("checks_that_cannot_run_block", 2, |s| Box::pin(cannot_run(s))),
     case("checks_are_void_after_a_late_insert", 2, |s| Box::pin(late_insert(s))).by_default(),
-    case("checks_and_loads_skip_no_cached_rows", 2, |s| Box::pin(cache::poisoned(s))),
+    case("checks_and_loads_use_no_condition_cache", 2, |s| Box::pin(cache::is_off(s))),
     case("checks_that_are_slow_hold_up_nobody", 2, |s| Box::pin(slow(s))),
     case("checks_see_a_duplicate_across_shards", TWO_BY_TWO, |s| Box::pin(across_shards(s))),
     case("checks_wait_for_a_connection", UNEVEN, |s| Box::pin(short_outage(s))),
