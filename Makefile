@@ -109,7 +109,7 @@ soak: tools build
 	CHAOS_SEEDS=$(or $(CHAOS_SEEDS),1..41) cargo test --locked -p publication-e2e --test chaos
 
 bench: tools
-	@tools/setup image
+	@tools/setup image reladiff
 	@tools/static
 	@PUBLICATION_OPERATOR_BIN=$(CURDIR)/target/image/publication-operator \
 	  cargo bench --locked --profile dev -p publication-e2e --bench operator

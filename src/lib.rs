@@ -10,6 +10,7 @@ pub mod cli;
 pub mod clickhouse;
 mod cluster_access;
 pub mod controller;
+mod diff;
 mod environment;
 mod kubernetes;
 mod loader;

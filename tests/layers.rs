@@ -146,9 +146,16 @@ fn operator_folders_import_only_earlier_ones() {
         "planner",
         "controller",
         "loader",
+        "diff",
         "cli",
     ];
     assert_order("src", "crate::", &order);
+}
+
+#[test]
+fn files_of_diff_import_only_earlier_ones() {
+    let rules = "text clusters policies table values filter plan sql buckets pairing";
+    assert_order("src/diff/rules", "crate::diff::rules::", &Vec::from_iter(rules.split(' ')));
 }
 
 #[test]
@@ -206,7 +213,7 @@ fn controllers_import_only_earlier_ones() {
 fn files_of_the_command_line_import_only_earlier_ones() {
     let helpers = "failure called help printed colour output exit confirm text proxy access target named clusters installer \
                    offenders password grant_statement request_grants workload rules words remote_plan display submit completion_args";
-    let commands = "run explain plan inspect adjudicate repair receipt grants doctor init placement publish history rebuild \
+    let commands = "run explain plan inspect adjudicate repair receipt grants doctor init placement publish diff history rebuild \
                     approve status tables prune";
     // `completion` reads the other commands from the parser.
     let order = [helpers, commands, "parser completion"].join(" ");

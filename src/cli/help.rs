@@ -16,7 +16,8 @@ pub(super) const FOR_AUTHORS: &[&str] = &[
     "plan",
     "prune",
 ];
-const GROUPS: [(&str, &[&str]); 4] = [
+const GROUPS: [(&str, &[&str]); 5] = [
+    ("Commands for anyone with a ClickHouse login", &["diff"]),
     ("Commands for authors", FOR_AUTHORS),
     ("Commands for reviewers", &["approve", "receipt", "verify-receipt"]),
     (
@@ -54,6 +55,13 @@ const REPLICATE: &[(&str, &str)] = &[
     ("Give every replica the rows of all copies. With only a database, do so for all its tables", ""),
 ];
 
+const DIFF: &[(&str, &str)] = &[
+    ("Compare two tables", "shop.events_v2"),
+    ("Check a rebuild under inserts against the old table", "--retained --allow-new-rows"),
+    ("Compare the replicas of each shard", "--replicas"),
+    ("Compare a table of another cluster with ours", "--from-url https://old:8443"),
+];
+
 pub(super) fn arranged(command: Command, called: Called) -> Command {
     let (header, literal) = (*command.get_styles().get_header(), *command.get_styles().get_literal());
     let mut groups = String::new();
@@ -69,7 +77,7 @@ pub(super) fn arranged(command: Command, called: Called) -> Command {
     let with_examples = |one: Command, table: &str, examples: &[(&str, &str)]| {
         let mut text = format!("{}\n\n{header}Examples:{header:#}", about(&one));
         for (what, options) in examples {
-            let line = format!("{} {} {table} -n shop {options}", called.name(), one.get_name());
+            let line = format!("{} {} {table} {options}", called.name(), one.get_name());
             text += &format!("\n  # {what}\n  {}", line.trim_end());
         }
         one.long_about(text)
@@ -79,11 +87,12 @@ pub(super) fn arranged(command: Command, called: Called) -> Command {
             "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{groups}{header}Options:{header:#}\n{{options}}"
         ))
         .mut_subcommands(|one| match one.get_name() {
-            "publish" => with_examples(one, "shop.orders", PUBLISH),
-            "rebuild" => with_examples(one, "shop.events", REBUILD),
-            "backfill" => with_examples(one, "shop.daily", BACKFILL),
-            "rebalance" => with_examples(one, "shop.events", REBALANCE),
-            "replicate" => with_examples(one, "shop.events", REPLICATE),
+            "publish" => with_examples(one, "shop.orders -n shop", PUBLISH),
+            "rebuild" => with_examples(one, "shop.events -n shop", REBUILD),
+            "backfill" => with_examples(one, "shop.daily -n shop", BACKFILL),
+            "rebalance" => with_examples(one, "shop.events -n shop", REBALANCE),
+            "replicate" => with_examples(one, "shop.events -n shop", REPLICATE),
+            "diff" => with_examples(one, "shop.events", DIFF),
             _ => one,
         })
 }
@@ -107,7 +116,7 @@ mod tests {
     #[test]
     fn every_example_is_a_valid_command_line() {
         let command = Called::Operator.command();
-        for name in ["publish", "rebuild", "backfill", "rebalance", "replicate"] {
+        for name in ["publish", "rebuild", "backfill", "rebalance", "replicate", "diff"] {
             let text = command.find_subcommand(name).unwrap().get_long_about().unwrap().to_string();
             for example in text.split("\n  # ").skip(1) {
                 let line = example.split_once('\n').unwrap().1;

@@ -1,5 +1,6 @@
 //! Builds a candidate for `publish` and `rebuild`, as the author's own user. The operator never runs this code.
 
+mod backlog;
 mod candidate;
 mod content;
 mod definition;
@@ -18,6 +19,7 @@ mod sources;
 mod statement;
 mod target;
 
+pub(crate) use backlog::Backlog;
 pub(crate) use candidate::{Candidate, Held, Loaded, Progress};
 pub(crate) use content::Content;
 pub(crate) use design::Design;

@@ -11,7 +11,7 @@ use crate::clickhouse::transport::tls::{TlsMaterial, client_config};
 use base64::Engine as _;
 use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt, Full, Limited};
-use hyper::body::Bytes;
+use hyper::body::{Bytes, Incoming};
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
@@ -198,11 +198,11 @@ impl Session {
     }
 
     /// Host and port.
-    pub(super) fn label(&self) -> &str {
+    pub(crate) fn label(&self) -> &str {
         &self.label
     }
 
-    pub(super) async fn rows<T: DeserializeOwned>(
+    pub(crate) async fn rows<T: DeserializeOwned>(
         &self,
         sql: &str,
         settings: &[(&str, &str)],
@@ -270,11 +270,44 @@ impl Session {
         Err(error(exception.message))
     }
 
+    /// A read, which may take any time, and whose answer may have any size. It has only these settings.
+    /// If a proxy cuts it for being idle, it is sent once more.
+    pub(crate) async fn download(
+        &self,
+        sql: &str,
+        settings: &[(&str, &str)],
+        mut take: impl FnMut(&[u8]) -> std::io::Result<()>,
+    ) -> Result<()> {
+        let begin = || self.kept_busy(settings, async |settings| self.request(text(sql), settings).await);
+        let had_heartbeat = self.was_cut();
+        let mut answer = begin().await;
+        if answer.is_err() && self.was_cut() && !had_heartbeat {
+            answer = begin().await;
+        }
+        let mut body = answer?.map_err(|exception| exception.kind()(exception.message))?;
+        while let Some(frame) = body.frame().await {
+            let bytes = frame.map_err(|error| self.silent(&error))?.into_data().unwrap_or_default();
+            take(&bytes).map_err(|error| {
+                Error::Unavailable(format!("cannot keep the answer of {}: {error}", self.label))
+            })?;
+        }
+        Ok(())
+    }
+
     async fn send_long(
         &self,
         sql: Body,
         settings: &[(&str, &str)],
     ) -> Result<std::result::Result<String, Exception>> {
+        self.kept_busy(settings, async |settings| self.send(sql, settings).await).await
+    }
+
+    /// Gives `send` the settings with those of a heartbeat, once a statement has been cut.
+    async fn kept_busy<T>(
+        &self,
+        settings: &[(&str, &str)],
+        send: impl AsyncFnOnce(&[(&str, &str)]) -> Result<T>,
+    ) -> Result<T> {
         let interval = self.heartbeat.get().map(|interval| interval.as_millis().to_string());
         let mut settings = settings.to_vec();
         if let Some(interval) = &interval {
@@ -282,7 +315,7 @@ impl Session {
             settings.push(("http_headers_progress_interval_ms", interval));
         }
         let begun = Instant::now();
-        let answer = self.send(sql, &settings).await;
+        let answer = send(&settings).await;
         if answer.is_err() && begun.elapsed() >= IDLE_MIN {
             self.heartbeat.get_or_init(|| (begun.elapsed() / 4).max(HEARTBEAT_MIN));
         }
@@ -336,19 +369,36 @@ impl Session {
         sql: Body,
         settings: &[(&str, &str)],
     ) -> Result<std::result::Result<String, Exception>> {
-        let mut url = self.url.clone();
         let defaults = ALL_OR_NOTHING.iter().filter(|(name, _)| settings.iter().all(|(own, _)| own != name));
-        url.query_pairs_mut().extend_pairs(defaults).extend_pairs(settings);
+        match self.request(sql, &Vec::from_iter(defaults.chain(settings).copied())).await? {
+            Ok(body) => self.whole(body).await.map(Ok),
+            Err(exception) => Ok(Err(exception)),
+        }
+    }
+
+    async fn request(
+        &self,
+        sql: Body,
+        settings: &[(&str, &str)],
+    ) -> Result<std::result::Result<Incoming, Exception>> {
+        let mut url = self.url.clone();
+        url.query_pairs_mut().extend_pairs(settings);
         let request = http::Request::post(url.as_str())
             .header(http::header::AUTHORIZATION, &self.authorization)
             .body(sql)
             .map_err(|error| self.silent(&error))?;
         let response = self.http.request(request).await.map_err(|error| self.silent(&error))?;
-        let status = response.status();
-        let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect().await;
-        let body =
-            String::from_utf8_lossy(&body.map_err(|error| self.silent(&*error))?.to_bytes()).into_owned();
-        if status.is_success() { Ok(Ok(body)) } else { self.exception(&body, status).map(Err) }
+        let (status, body) = (response.status(), response.into_body());
+        if status.is_success() {
+            Ok(Ok(body))
+        } else {
+            self.exception(&self.whole(body).await?, status).map(Err)
+        }
+    }
+
+    async fn whole(&self, body: Incoming) -> Result<String> {
+        let body = Limited::new(body, ANSWER_BYTES_MAX).collect().await;
+        Ok(String::from_utf8_lossy(&body.map_err(|error| self.silent(&*error))?.to_bytes()).into_owned())
     }
 
     fn exception(&self, body: &str, status: http::StatusCode) -> Result<Exception> {

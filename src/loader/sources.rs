@@ -1,5 +1,6 @@
 //! The tables that the query reads. It runs on one server, which may lag behind or hold only one shard of them.
 
+use super::backlog::Backlog;
 use super::target::{Replica, groups, replicas};
 use super::{Error, Query, Result, Session, Target};
 use publication_protocol::sql::engine::Engine;
@@ -41,22 +42,6 @@ struct Table {
 #[derive(Deserialize)]
 struct Explained {
     explain: String,
-}
-
-/// A row of `system.replicas`.
-#[derive(Deserialize)]
-struct Backlog {
-    server: String,
-    host: String,
-    now: u64,
-    read_only: u8,
-    log_pointer: u64,
-    log_max_index: u64,
-    absolute_delay: u64,
-    /// When the oldest insert that it has not fetched was made; 0 if there is none.
-    oldest_insert: u64,
-    /// Replaced and dropped partitions, for example. Merges change no rows, and a mutation is not finished for anybody.
-    other_entries: i64,
 }
 
 impl Sources {
@@ -120,11 +105,8 @@ impl Sources {
                     self.unknown(&format!("the replicas of {shown}"));
                     break;
                 };
-                let mut lags = |it: &&Backlog| {
-                    let (since, entry) = *first.entry(it.host.clone()).or_insert((it.now, it.log_max_index));
-                    let has_entry = it.log_pointer > entry || (entry == 0 && it.absolute_delay == 0);
-                    !has_entry || it.other_entries > 0 || (1..=since).contains(&it.oldest_insert)
-                };
+                let mut lags =
+                    |it: &Backlog| it.lacks_rows_of(first.entry(it.host.clone()).or_insert(it.clone()));
                 let lagging: Vec<&Backlog> = now.iter().filter(|it| lags(it)).collect();
                 // The pointer moves before the queue shows the entries, so the queue counts only in the next read.
                 let Some(Backlog { host, .. }) = lagging.first() else {
@@ -263,15 +245,7 @@ async fn backlogs(
     table: &TableName,
     cluster: Option<&str>,
 ) -> Result<Vec<Backlog>> {
-    let here = format!(
-        "SELECT toString(serverUUID()) AS server, concat(hostName(), ':', toString(tcpPort())) AS host, \
-         toUInt32(now()) AS now, is_readonly AS read_only, \
-         log_pointer, log_max_index, absolute_delay, toUInt32(inserts_oldest_time) AS oldest_insert, \
-         queue_size - inserts_in_queue - merges_in_queue - part_mutations_in_queue AS other_entries \
-         FROM system.replicas WHERE database = {} AND table = {}",
-        literal(&table.database),
-        literal(&table.table)
-    );
+    let here = Backlog::select(table);
     let sql = format!(
         "SELECT * FROM clusterAllReplicas({}, view({here}))",
         literal(cluster.unwrap_or(&target.cluster))

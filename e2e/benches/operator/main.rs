@@ -51,6 +51,7 @@ async fn main() -> Result<()> {
         ("backfill", rebuild::backfill::measure().boxed_local()),
         ("rebalance", rebuild::rebalance::measure().boxed_local()),
         ("replicate", rebuild::replicate::measure().boxed_local()),
+        ("diff", rebuild::diff::measure().boxed_local()),
         (LARGE, rebuild::large::measure().boxed_local()),
     ];
     let names = parts.each_ref().map(|(name, _)| *name);

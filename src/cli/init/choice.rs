@@ -1,12 +1,10 @@
 //! Which of a server's clusters is meant.
 
 use super::login::is_loopback;
-use crate::clickhouse::catalog::survey::KnownCluster;
+use crate::clickhouse::catalog::survey::{GENERATED_CLUSTERS, KnownCluster};
 use publication_protocol::types::text::printable;
 use std::collections::BTreeSet;
 
-/// The Altinity operator adds these arrangements of the same servers to the user's own cluster.
-const GENERATED: [&str; 3] = ["all-replicated", "all-sharded", "all-clusters"];
 const LISTED_MAX: usize = 50;
 
 /// Lower is likelier; none if the server is not a member.
@@ -16,7 +14,7 @@ fn rank(cluster: &KnownCluster) -> Option<u8> {
         // ClickHouse's stock configuration has such a cluster.
         [only] if is_loopback(&only.host) => 3,
         _ if cluster.of_database => 2,
-        _ if GENERATED.contains(&cluster.name.as_str()) => 1,
+        _ if GENERATED_CLUSTERS.contains(&cluster.name.as_str()) => 1,
         _ => 0,
     })
 }

@@ -1,7 +1,7 @@
 //! How a command reaches ClickHouse as the author. The password is never an argument, which other users could see.
 
 use crate::cli::failure::Stop;
-use crate::loader::{Login, Session};
+use crate::loader::{self, Session};
 use clap::{Arg, Args, ValueHint};
 use std::path::{Path, PathBuf};
 
@@ -45,20 +45,56 @@ impl Connection {
 
     /// `work` says what needs the login, in case it is missing.
     pub(in crate::cli) fn session_for(&self, work: &str) -> Result<Session, Stop> {
-        let required = |value: &Option<String>, how: &str| {
-            let value = value.clone().filter(|value| !value.is_empty());
-            value.ok_or_else(|| Stop::Refused(format!("{work} under your own ClickHouse login: {how}")))
+        self.session_of(work, None)
+    }
+
+    /// A command that only reads may do so as ClickHouse's own default user.
+    pub(in crate::cli) fn session_or_default(&self, work: &str) -> Result<Session, Stop> {
+        self.session_of(work, Some("default"))
+    }
+
+    fn session_of(&self, work: &str, user_by_default: Option<&str>) -> Result<Session, Stop> {
+        let missing = |how: &str| Stop::Refused(format!("{work} under your own ClickHouse login: {how}"));
+        let [url, user] =
+            [&self.url, &self.clickhouse_user].map(|it| it.as_deref().filter(|it| !it.is_empty()));
+        let login = Login {
+            url: url.ok_or_else(|| missing("set CLICKHOUSE_URL or --url"))?,
+            user: user
+                .or(user_by_default)
+                .ok_or_else(|| missing("set CLICKHOUSE_USER or --clickhouse-user"))?,
+            password_file: self.password_file.as_deref(),
+            ca_file: self.ca_file.as_deref(),
+            password_variable: PASSWORD_VARIABLE,
+            prefix: "--",
         };
-        let password = match &self.password_file {
-            Some(file) => read("--password-file", file)?.trim_end_matches(['\r', '\n']).to_owned(),
-            None => std::env::var(PASSWORD_VARIABLE).unwrap_or_default(),
+        login.session()
+    }
+}
+
+/// A login as the options of a command give it.
+pub(in crate::cli) struct Login<'a> {
+    pub url: &'a str,
+    pub user: &'a str,
+    pub password_file: Option<&'a Path>,
+    pub ca_file: Option<&'a Path>,
+    pub password_variable: &'a str,
+    /// The names of these options begin with it.
+    pub prefix: &'a str,
+}
+
+impl Login<'_> {
+    pub(in crate::cli) fn session(&self) -> Result<Session, Stop> {
+        let read = |option: &str, file: &Path| read(&format!("{}{option}", self.prefix), file);
+        let password = match self.password_file {
+            Some(file) => read("password-file", file)?.trim_end_matches(['\r', '\n']).to_owned(),
+            None => std::env::var(self.password_variable).unwrap_or_default(),
         };
-        let ca = self.ca_file.as_deref().map(|file| read("--ca-file", file)).transpose()?;
-        Ok(Session::new(Login {
-            url: required(&self.url, "set CLICKHOUSE_URL or --url")?,
-            user: required(&self.clickhouse_user, "set CLICKHOUSE_USER or --clickhouse-user")?,
+        let ca = self.ca_file.map(|file| read("ca-file", file)).transpose()?.map(String::into_bytes);
+        Ok(Session::new(loader::Login {
+            url: self.url.to_owned(),
+            user: self.user.to_owned(),
             password,
-            ca: ca.map(String::into_bytes),
+            ca,
         })?)
     }
 }

@@ -13,7 +13,7 @@ mod terms;
 
 pub(super) use crate::api::size::bytes;
 pub(super) use checks::{CHECKS, Checks};
-pub(super) use connection::Connection;
+pub(super) use connection::{Connection, Login};
 pub(super) use platform::Place;
 pub(super) use progress::{Line, draw};
 pub(super) use table::adjust;

@@ -1,8 +1,8 @@
 //! Shows a rebuild until it ends or needs a person.
 
-use super::figures;
 use super::subject::{Subject, command};
 use super::tasks::command_of;
+use super::{check, figures};
 use crate::api::{
     ConditionType, ErrorStatus, Outcome, Reason, RebuildComparison, RebuildPhase, TableRebuild,
     TableRebuildStatus, Word,
@@ -144,7 +144,9 @@ fn summary(object: &TableRebuild, status: &TableRebuildStatus) -> String {
     let (command, follow) = (typed(command_of(spec), object), typed("rebuild", object));
     match status.outcome {
         Some(Outcome::Succeeded) if is_unchanged(status) => nothing_to_do(&name, status.replicated),
-        Some(Outcome::Succeeded) => switched(object, status),
+        Some(Outcome::Succeeded) => {
+            switched(object, status) + &check::advice(object, status).unwrap_or_default()
+        }
         Some(Outcome::Failed) if status.retained_table.is_some() => {
             format!("{}\nFailed: {problem}", switched(object, status))
         }

@@ -6,6 +6,7 @@
 
 mod cancel;
 mod candidate;
+mod check;
 mod database;
 mod figures;
 mod follow;

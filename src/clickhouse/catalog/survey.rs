@@ -13,6 +13,9 @@ use std::collections::{BTreeMap, BTreeSet};
 const HTTP_PORTS: [&str; 2] = ["http_port", "protocols.http.port"];
 const HTTPS_PORTS: [&str; 2] = ["https_port", "protocols.http-secure.port"];
 
+/// The Altinity operator adds these arrangements of the same servers to the user's own cluster.
+pub(crate) const GENERATED_CLUSTERS: [&str; 3] = ["all-replicated", "all-sharded", "all-clusters"];
+
 /// A cluster in `system.clusters`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct KnownCluster {

@@ -3,6 +3,7 @@
 pub mod backfill;
 pub mod busy;
 mod cost;
+pub mod diff;
 mod estimates;
 pub mod held;
 pub mod large;

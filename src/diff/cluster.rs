@@ -1,0 +1,158 @@
+//! The servers over which a table is spread. Every query goes to one URL, whose server passes it on to the others.
+
+use super::rules::clusters::Member;
+use super::rules::policies::Policy;
+use super::rules::sql::SERVER;
+use super::settings::{self, FIRST};
+use super::{Result, Unknown};
+use crate::loader::Session;
+use publication_protocol::sql::quoting::literal;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+
+/// The policies that apply to the login, by its name or by one of its roles.
+const POLICIES: &str = "WITH arrayPushBack(enabledRoles(), currentUser()) AS names \
+    SELECT short_name AS name, database, table, toBool(ifNull(select_filter, '1') IN ('1', 'true')) AS lets_all_pass, \
+    toBool(is_restrictive) AS is_restrictive FROM system.row_policies \
+    WHERE (apply_to_all OR hasAny(apply_to_list, names)) AND NOT hasAny(apply_to_except, names)";
+
+#[derive(Debug, Clone)]
+pub(super) struct Server {
+    pub id: u64,
+    /// It is HOST:PORT, as `system.clusters` has it.
+    pub address: String,
+    pub shard: u32,
+    pub zone: String,
+    /// The URL led to it.
+    pub is_own: bool,
+}
+
+#[derive(Deserialize)]
+struct Facts {
+    address: String,
+    zone: String,
+    /// These are the settings that it knows, among those that are pinned.
+    settings: BTreeSet<String>,
+}
+
+pub(super) struct Cluster {
+    pub session: Rc<Session>,
+    /// Without a name, it is only the server of the URL.
+    pub name: Option<String>,
+    /// These have answered, and are ordered by shard and replica.
+    pub servers: Vec<Server>,
+    pub silent: Vec<Member>,
+    /// It is the SETTINGS clause of every query, without that word.
+    pub settings: String,
+    /// It is none if the login may not list them.
+    pub policies: Option<BTreeMap<u64, Vec<Policy>>>,
+}
+
+impl Cluster {
+    /// `members` is empty for only the server of the URL, whose id is `own`.
+    pub(super) async fn survey(
+        session: Rc<Session>,
+        members: &[&Member],
+        own: u64,
+        max_threads: Option<u32>,
+    ) -> Result<Self> {
+        let mut cluster = Self {
+            session,
+            name: members.first().map(|it| it.cluster.clone()),
+            servers: Vec::new(),
+            silent: Vec::from_iter(members.iter().copied().cloned()),
+            settings: FIRST.to_owned(),
+            policies: None,
+        };
+        let facts = format!(
+            "SELECT concat(hostName(), ':', toString(tcpPort())) AS address, serverTimezone() AS zone, groupArray(name) AS settings \
+             FROM system.settings WHERE name IN ({})",
+            settings::names()
+        );
+        let facts = cluster.ask::<Facts>(&facts).await?;
+        let places = cluster.places().await?;
+        for (id, Facts { address, zone, .. }) in
+            facts.iter().filter_map(|(id, rows)| Some((id, rows.first()?)))
+        {
+            let mut server = Server {
+                id: *id,
+                address: address.clone(),
+                shard: 1,
+                zone: zone.clone(),
+                is_own: *id == own,
+            };
+            if let Some(name) = &cluster.name {
+                let place = places.get(id).and_then(|rows| rows.first());
+                let at = cluster
+                    .silent
+                    .iter()
+                    .position(|it| Some(&Place { shard: it.shard, replica: it.replica }) == place);
+                let lost = || {
+                    Unknown(format!(
+                        "{address} does not find itself in the cluster {name}, or has another place in it"
+                    ))
+                };
+                let member = cluster.silent.remove(at.ok_or_else(lost)?);
+                (server.address, server.shard) = (member.address, member.shard);
+            }
+            cluster.servers.push(server);
+        }
+        cluster.servers.sort_by_key(|server| members.iter().position(|it| it.address == server.address));
+        cluster.settings = settings::clause(
+            |name| facts.values().flatten().all(|it| it.settings.contains(name)),
+            max_threads,
+        );
+        cluster.policies = cluster.ask(POLICIES).await.ok();
+        Ok(cluster)
+    }
+
+    async fn places(&self) -> Result<BTreeMap<u64, Vec<Place>>> {
+        let Some(name) = &self.name else { return Ok(BTreeMap::new()) };
+        let select = "SELECT shard_num AS shard, replica_num AS replica FROM system.clusters WHERE is_local AND cluster =";
+        self.ask(&format!("{select} {}", literal(name))).await
+    }
+
+    /// Runs a small query on each server, and gives the rows by the server's id. It fails unless all of `servers` answer.
+    pub(super) async fn ask<T: DeserializeOwned>(&self, select: &str) -> Result<BTreeMap<u64, Vec<T>>> {
+        /// A server gives one such row even if it has nothing to say, so a server that was skipped shows.
+        #[derive(Deserialize)]
+        struct Answer {
+            id: u64,
+            rows: Vec<String>,
+        }
+        let (settings, skips) = (&self.settings, u8::from(!self.silent.is_empty()));
+        let mut sql = format!(
+            "SELECT {SERVER} AS id, groupArray(formatRowNoNewline('JSONEachRow', *)) AS rows FROM ({select}) SETTINGS {settings}"
+        );
+        if let Some(name) = &self.name {
+            let name = literal(name);
+            sql = format!(
+                "SELECT * FROM clusterAllReplicas({name}, view({sql})) SETTINGS {settings}, skip_unavailable_shards = {skips}"
+            );
+        }
+        let mut answers = BTreeMap::new();
+        for Answer { id, rows } in self.session.rows(&sql, &[]).await? {
+            let rows: serde_json::Result<Vec<T>> = rows.iter().map(|row| serde_json::from_str(row)).collect();
+            answers.insert(
+                id,
+                rows.map_err(|error| Unknown(format!("a server's answer cannot be read: {error}")))?,
+            );
+        }
+        match self.servers.iter().find(|it| !answers.contains_key(&it.id)) {
+            Some(gone) if self.name.is_some() => Err(Unknown(format!("{} no longer answers", gone.address))),
+            Some(gone) => Err(Unknown(format!(
+                "the URL no longer leads to {}. Use the URL of one server",
+                gone.address
+            ))),
+            None => Ok(answers),
+        }
+    }
+}
+
+#[derive(Deserialize, PartialEq)]
+struct Place {
+    shard: u32,
+    replica: u32,
+}

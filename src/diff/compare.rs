@@ -1,0 +1,360 @@
+//! Compares two sides in at most three reads of each: the buckets, the hashes in the buckets that differ, and the rows with those hashes.
+
+use super::report::{RowReport, SideReport, TableReport, Verdict};
+use super::rules::Pair;
+use super::rules::buckets::{Buckets, Hashed, LISTED_MAX, Selection};
+use super::rules::pairing::{Balances, Difference, Groups, Pairing};
+use super::rules::plan::{Options, Plan, Way};
+use super::rules::sql::Queries;
+use super::side::{Partition, Side};
+use super::spool::{Listing, Spool};
+use super::{Result, Unknown};
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+
+/// Rows that both TTLs expire within this time are left out.
+const EXPIRY_SECONDS: u64 = 3_600;
+const NARROW: &str = "Compare rows that no longer change, with --where";
+
+/// Gives the report of two tables, or of one table on two replicas.
+pub(super) async fn compare(
+    mut sides: Pair<Side<'_>>,
+    options: &Options,
+    tell: &dyn Fn(&str),
+) -> TableReport {
+    let mut report = TableReport::of(sides.each().map(described));
+    let prepared = futures::try_join!(
+        sides.left.prepare(options.without_final),
+        sides.right.prepare(options.without_final)
+    );
+    let tables = sides.each().map(|it| &it.table);
+    let plan =
+        prepared.and_then(|_| Plan::of(tables, options, sides.right.site.now_seconds()).map_err(Unknown));
+    let compared = match &plan {
+        Ok(plan) => Comparison { sides: &sides, plan, options, tell, report: &mut report }.run().await,
+        Err(unknown) => Err(unknown.clone()),
+    };
+    compared.unwrap_or_else(|unknown| report.cannot_tell(unknown));
+    report
+}
+
+pub(super) fn described(side: &Side<'_>) -> SideReport {
+    let servers = side.servers.iter().map(|it| it.address.clone()).collect();
+    SideReport { table: side.table.shown(), servers, ..SideReport::default() }
+}
+
+struct Comparison<'a> {
+    sides: &'a Pair<Side<'a>>,
+    plan: &'a Plan<'a>,
+    options: &'a Options,
+    tell: &'a dyn Fn(&str),
+    report: &'a mut TableReport,
+}
+
+/// What a closer look at the differing buckets has shown.
+#[derive(PartialEq, Eq)]
+enum Closer {
+    Different,
+    /// All that differs is allowed: new rows, the rounding of floats, or signs that came out of turn.
+    Equal,
+    /// The rows changed between the reads, and no difference was there twice.
+    Vanished,
+    /// No difference was confirmed, but not all were examined.
+    Unfinished,
+}
+
+type Partitions = Option<BTreeMap<u64, Vec<Partition>>>;
+
+impl Comparison<'_> {
+    async fn run(mut self) -> Result<()> {
+        let Pair { left, right } = self.sides;
+        if left.table.name == right.table.name
+            && left.servers.iter().map(|it| it.id).eq(right.servers.iter().map(|it| it.id))
+        {
+            return Err(Unknown("both sides are one and the same table".to_owned()));
+        }
+        self.report.key.clone_from(&self.plan.key);
+        (self.report.left.own_columns, self.report.right.own_columns) =
+            (self.plan.only_on.left.clone(), self.plan.only_on.right.clone());
+        if self.plan.only_on != Pair::default() {
+            self.report.differs();
+        }
+        let before = self.partitions().await?;
+        let mut buckets = self.buckets().await?;
+        for (side, read) in [&mut self.report.left, &mut self.report.right].into_iter().zip(buckets.both()) {
+            (side.rows, side.rows_expiring) = (Some(read.rows()), read.expiring);
+        }
+        let selection = Selection::of(&buckets, self.options.allows_new_rows);
+        let mut closer =
+            if selection.is_empty() { Closer::Equal } else { self.look_closer(&buckets, &selection).await? };
+        let after = self.partitions().await?;
+        (self.report.left.written, self.report.right.written) =
+            (is_written(&before.left, &after.left), is_written(&before.right, &after.right));
+        // A row that changes gets another hash, and so can take a difference to a bucket that was equal.
+        if closer == Closer::Vanished && !self.only_gained_rows(&before, &after) {
+            buckets = self.buckets().await?;
+            if !Selection::of(&buckets, false).is_empty() {
+                return Err(Unknown(format!(
+                    "other rows differ in each read, so the tables or their values keep changing. {NARROW}"
+                )));
+            }
+            closer = Closer::Equal;
+        }
+        self.conclude(&closer, &buckets, &selection);
+        Ok(())
+    }
+
+    fn conclude(&mut self, closer: &Closer, buckets: &Pair<Buckets>, selection: &Selection) {
+        let unsteady = self
+            .plan
+            .tables
+            .both()
+            .into_iter()
+            .find_map(|it| Some(format!("{} {}", it.shown(), it.unsteady?)));
+        match (closer, unsteady) {
+            (Closer::Different, None) => self.report.differs(),
+            (Closer::Different, Some(why)) => {
+                self.report.cannot_tell(Unknown(format!("rows differ, but {why}. {NARROW}")))
+            }
+            (Closer::Unfinished, _) if self.options.allows_new_rows && selection.is_partial => {
+                self.report.cannot_tell(Unknown(format!(
+                    "the new rows are spread among more than {} million others. Leave them out with --where",
+                    LISTED_MAX / 1_000_000
+                )))
+            }
+            (Closer::Unfinished, _) => {
+                self.report.cannot_tell(Unknown(format!("too many rows seemed to differ for a closer look, and the examined ones did not. {NARROW}")));
+            }
+            (Closer::Equal | Closer::Vanished, _) => {
+                let unsure = self
+                    .plan
+                    .columns
+                    .iter()
+                    .filter(|it| it.way == Way::Unsure)
+                    .zip(buckets.left.unsure.iter().zip(&buckets.right.unsure));
+                let names = Vec::from_iter(
+                    unsure.filter(|(_, (left, right))| left != right).map(|(it, _)| it.name.as_str()),
+                )
+                .join(", ");
+                if !names.is_empty() {
+                    self.report.cannot_tell(Unknown(format!(
+                        "the other columns are equal, but not these, whose values depend on the order of merges or on the time of the read: {names}. --ignore-column leaves one out"
+                    )));
+                }
+            }
+        }
+        if self.options.allows_new_rows && !self.report.at_least && *closer != Closer::Unfinished {
+            self.report.new_rows =
+                (buckets.right.rows() + self.report.only_left).saturating_sub(buckets.left.rows());
+        }
+        let zones = Vec::from_iter(
+            self.sides
+                .both()
+                .into_iter()
+                .flat_map(|it| &it.servers)
+                .map(|it| it.zone.trim_start_matches("Etc/")),
+        );
+        if self.report.verdict != Verdict::Equal
+            && self.options.filter.is_some()
+            && zones.iter().any(|it| *it != zones[0])
+        {
+            let example = "toDateTime('2026-01-01 00:00:00', 'UTC')";
+            self.report.notes.push(format!("The servers differ in their time zone, so --where may select other rows on each. Name the zone, as in {example}."));
+        }
+    }
+
+    fn queries(&self) -> Pair<(&Side<'_>, Queries<'_>)> {
+        // A later read must not meet rows that have expired since the first.
+        let step = EXPIRY_SECONDS / 2;
+        let now_seconds =
+            self.sides.right.site.now_seconds() + self.sides.right.site.age().as_secs() / step * step;
+        self.sides.each().zip(Queries::of(self.plan, now_seconds + EXPIRY_SECONDS))
+    }
+
+    async fn partitions(&self) -> Result<Pair<Partitions>> {
+        self.sides.each().at_once(async |side| Ok(side.partitions().await)).await
+    }
+
+    async fn buckets(&self) -> Result<Pair<Buckets>> {
+        (self.tell)("comparing");
+        let unsure = self.plan.columns.iter().filter(|it| it.way == Way::Unsure).count();
+        self.queries()
+            .at_once(async |(side, queries)| {
+                let mut buckets = Buckets::new(unsure);
+                side.words(queries.buckets(), buckets.words(), |words| Ok(buckets.add(words))).await?;
+                side.check_was_read(&buckets.servers).await?;
+                Ok(buckets)
+            })
+            .await
+    }
+
+    async fn look_closer(&mut self, buckets: &Pair<Buckets>, selection: &Selection) -> Result<Closer> {
+        if selection.buckets.is_empty() {
+            return Ok(Closer::Unfinished);
+        }
+        let (listing, mut has_moved) = self.hashes(buckets, selection).await?;
+        let is_partial = selection.is_partial || listing.is_partial;
+        let mut keys = Vec::from_iter(listing.found.iter().map(|it| it.key));
+        keys.dedup();
+        let seeks_partners = !self.plan.key.is_empty() && (is_partial || self.options.allows_new_rows);
+        let groups = self.groups(&listing, if seeks_partners { &keys } else { &[] }).await?;
+        let compared = Vec::from_iter(self.plan.columns.iter().filter(|it| it.way != Way::Unsure));
+        let rounded = Vec::from_iter((0..compared.len()).filter(|at| compared[*at].way != Way::Exact));
+        let Pairing { mut differences, has_vanished, .. } = Pairing::of(&listing.found, &groups, &rounded);
+        has_moved |= has_vanished;
+        if !differences.is_empty() && self.are_balanced(&keys, &mut differences).await? {
+            return Ok(Closer::Equal);
+        }
+        if differences.is_empty() {
+            return Ok(if is_partial {
+                Closer::Unfinished
+            } else if has_moved {
+                Closer::Vanished
+            } else {
+                Closer::Equal
+            });
+        }
+        self.report.at_least = is_partial;
+        self.report.columns = compared.iter().map(|it| it.name.clone()).collect();
+        self.count(&differences);
+        self.show(&differences);
+        Ok(Closer::Different)
+    }
+
+    /// Also tells whether the rows of these buckets are others than in the first read.
+    async fn hashes(&self, buckets: &Pair<Buckets>, selection: &Selection) -> Result<(Listing, bool)> {
+        (self.tell)("finding the rows that differ");
+        let no_room = |error: std::io::Error| {
+            Unknown(format!("cannot use a temporary file: {error}. Set TMPDIR to a folder with room"))
+        };
+        let spool = RefCell::new(Spool::for_rows(selection.rows).map_err(no_room)?);
+        let read = async |((side, queries), is_left): ((&Side<'_>, Queries<'_>), bool)| {
+            side.words(queries.hashes(&selection.buckets), Hashed::WORDS, |words| {
+                spool.borrow_mut().add(is_left, Hashed::of(words))
+            })
+            .await
+        };
+        self.queries().zip(Pair { left: true, right: false }).at_once(read).await?;
+        let spool = spool.into_inner();
+        let moved = spool
+            .totals
+            .zip(buckets.each())
+            .map(|(now, before)| !now.agrees_with(&before.total(&selection.buckets)));
+        let has_moved = moved.left || (moved.right && !self.options.allows_new_rows);
+        Ok((spool.compare(self.options.allows_new_rows).map_err(no_room)?, has_moved))
+    }
+
+    async fn groups(&self, listing: &Listing, keys: &[u64]) -> Result<Pair<Groups>> {
+        if listing.found.is_empty() {
+            return Ok(Pair::default());
+        }
+        (self.tell)("reading the rows that differ");
+        let rows = Vec::from_iter(listing.found.iter().map(|it| it.row));
+        self.queries()
+            .at_once(async |(side, queries)| {
+                let mut groups = Groups::default();
+                side.rows(queries.groups(&rows, keys, self.options.shown_rows > 0), |group| {
+                    groups.add(group)
+                })
+                .await?;
+                Ok(groups)
+            })
+            .await
+    }
+
+    /// What FINAL shows of signs that come out of turn depends on where the inserts were cut, but their sums do not.
+    /// Takes away the differences of the keys whose sums are equal, and tells whether those of all keys are.
+    async fn are_balanced(&mut self, keys: &[u64], differences: &mut Vec<Difference<'_>>) -> Result<bool> {
+        let Some(signs) = self.plan.signs() else { return Ok(false) };
+        let keys = if self.plan.pairs_by_merged_key() { keys } else { &[] };
+        (self.tell)("adding up the signs");
+        let read = async |(side, queries): (&Side<'_>, Queries<'_>)| {
+            let mut balances = Balances::default();
+            side.words(queries.balances(signs, keys), Balances::WORDS, |words| Ok(balances.add(words)))
+                .await
+                .map(|()| balances)
+        };
+        let Pair { left, right } = self.queries().at_once(read).await?;
+        let before = differences.len();
+        differences.retain(|it| left != right && (keys.is_empty() || left.of(it.key) != right.of(it.key)));
+        if differences.len() < before {
+            self.report.notes.push("Some keys have signs out of turn, so FINAL shows other rows for them. Their sums of signs and of signed rows are equal.".to_owned());
+        }
+        Ok(left == right)
+    }
+
+    /// Whether rows can only have been inserted, so that each kept its hash.
+    fn only_gained_rows(&self, before: &Pair<Partitions>, after: &Pair<Partitions>) -> bool {
+        let last_mutations = |partitions: &Partitions| {
+            let changed = |it: &&Partition| it.last_mutation > 0 || it.partition_id.starts_with("patch-");
+            let all = partitions.as_ref()?.values().flatten().filter(changed);
+            Some(Vec::from_iter(all.map(|it| {
+                (
+                    it.partition_id.clone(),
+                    if it.last_mutation > 0 { it.last_mutation as i64 } else { it.last_block },
+                )
+            })))
+        };
+        let each = self.sides.each().zip(before.each().zip(after.each())).map(|(side, (before, after))| {
+            let is_plain = side.table.is_plain && !side.skips_servers;
+            is_plain && before.is_some() && last_mutations(before) == last_mutations(after)
+        });
+        each.left && each.right
+    }
+
+    fn count(&mut self, differences: &[Difference<'_>]) {
+        for Difference { rows, count, columns, .. } in differences {
+            *match (rows.left, rows.right) {
+                (Some(_), Some(_)) => &mut self.report.changed,
+                (Some(_), None) => &mut self.report.only_left,
+                (None, _) => &mut self.report.only_right,
+            } += count;
+            for at in columns {
+                *self.report.changed_columns.entry(self.report.columns[*at].clone()).or_default() += count;
+            }
+        }
+    }
+
+    /// The rows with the lowest keys are shown, and each kind of difference gets its turn.
+    fn show(&mut self, differences: &[Difference<'_>]) {
+        let names = &self.report.columns;
+        let values = |difference: &Difference<'_>| {
+            difference.rows.map(|row| {
+                let texts: Vec<String> = serde_json::from_str(&row?.values).ok()?;
+                Some(BTreeMap::from_iter(names.iter().cloned().zip(texts)))
+            })
+        };
+        let order = |difference: &Difference<'_>| {
+            let Pair { left, right } = values(difference);
+            let (row, key) = (
+                left.or(right).unwrap_or_default(),
+                if self.plan.key.is_empty() { &names[..names.len().min(1)] } else { &self.plan.key },
+            );
+            Vec::from_iter(
+                key.iter()
+                    .filter_map(|name| row.get(name))
+                    .map(|text| (text.parse::<i128>().ok(), text.clone())),
+            )
+        };
+        let mut sorted = Vec::from_iter(differences);
+        sorted.sort_by_cached_key(|it| order(it));
+        let mut taken = BTreeMap::<_, usize>::new();
+        let mut turns = Vec::from_iter(sorted.into_iter().map(|it| {
+            let kind = (it.rows.right.is_some(), it.rows.left.is_some());
+            (*taken.entry(kind).and_modify(|turn| *turn += 1).or_default(), kind, it)
+        }));
+        turns.sort_by_key(|(turn, kind, _)| (*turn, *kind));
+        turns.truncate(self.options.shown_rows);
+        turns.sort_by_key(|(_, kind, _)| *kind);
+        let rows = turns.into_iter().map(|(_, _, difference)| {
+            let Pair { left, right } = values(difference);
+            let changed_columns = difference.columns.iter().map(|at| names[*at].clone()).collect();
+            RowReport { left, right, changed_columns, times: difference.count }
+        });
+        self.report.rows = rows.collect();
+    }
+}
+
+fn is_written(before: &Partitions, after: &Partitions) -> bool {
+    before.is_some() && after.is_some() && before != after
+}

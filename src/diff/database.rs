@@ -1,0 +1,86 @@
+//! Lists the tables of a database that store rows, and the old tables that a target has retained.
+
+use super::rules::table::{Storage, inner_names};
+use super::site::Site;
+use super::{Result, Unknown};
+use publication_protocol::sql::parse::TableName;
+use publication_protocol::sql::quoting::literal;
+use publication_protocol::types::identity::{RETIRED_INFIX, is_derived};
+use serde::Deserialize;
+use std::collections::{BTreeMap, BTreeSet};
+
+#[derive(Deserialize)]
+struct Entry {
+    name: String,
+    uuid: String,
+    engine: String,
+    /// It is the operator's control table, or a table of requests.
+    is_ours: bool,
+}
+
+/// What any server has in a database, apart from the operator's own tables.
+#[derive(Default)]
+pub(super) struct Contents {
+    /// An inner table has the name of its materialized view here.
+    pub stores: BTreeSet<String>,
+    /// Each of these has its engine.
+    pub others: BTreeMap<String, String>,
+}
+
+pub(super) async fn contents(site: &Site, database: &str) -> Result<Contents> {
+    site.check_sees_all_of(database).await?;
+    let cluster = site.cluster(database, None).await?;
+    let exists = cluster
+        .ask::<BTreeMap<String, String>>(&format!(
+            "SELECT name FROM system.databases WHERE name = {}",
+            literal(database)
+        ))
+        .await?;
+    if exists.values().all(Vec::is_empty) {
+        return Err(Unknown(format!(
+            "{} has no database {database}. Write a table as DATABASE.TABLE",
+            cluster.session.label()
+        )));
+    }
+    let mut contents = Contents::default();
+    for entries in entries(site, database, "1").await?.values() {
+        let names = BTreeSet::from_iter(entries.iter().map(|it| &it.name));
+        // A refresh fills a temporary inner table.
+        let is_hidden =
+            |name: &str| name.starts_with(".inner") || name.starts_with(".tmp") || is_derived(name);
+        for Entry { name, uuid, engine, .. } in
+            entries.iter().filter(|it| !it.is_ours && !is_hidden(&it.name))
+        {
+            if Storage::of(engine).has_rows() || inner_names(name, uuid).iter().any(|it| names.contains(it)) {
+                contents.stores.insert(name.clone());
+            } else {
+                contents.others.insert(name.clone(), engine.clone());
+            }
+        }
+    }
+    Ok(contents)
+}
+
+/// Gives the only old table that is kept beside the target.
+pub(super) async fn retained(site: &Site, target: &TableName) -> Result<TableName> {
+    let (database, prefix) = (&target.database, format!("{}{RETIRED_INFIX}", target.table));
+    let all = entries(site, database, &format!("startsWith(name, {})", literal(&prefix))).await?;
+    let mut names = BTreeSet::from_iter(all.into_values().flatten().map(|it| it.name));
+    if names.len() > 1 {
+        let listed = Vec::from_iter(names.iter().map(|it| format!("{database}.{it}"))).join(", ");
+        return Err(Unknown(format!(
+            "several old tables are retained: {listed}. Name one of them before the live table. `history` tells which is which"
+        )));
+    }
+    let none = || Unknown(format!("no table {database}.{prefix}* is retained, or your login may not see it"));
+    Ok(TableName { database: database.clone(), table: names.pop_first().ok_or_else(none)? })
+}
+
+async fn entries(site: &Site, database: &str, condition: &str) -> Result<BTreeMap<u64, Vec<Entry>>> {
+    let select = format!(
+        "SELECT name, uuid, engine, toBool(match(engine_full, '^KeeperMap\\\\(\\'/publication(_requests|_selftest)?/')) AS is_ours \
+         FROM system.tables WHERE database = {} AND {condition}",
+        literal(database)
+    );
+    site.cluster(database, None).await?.ask(&select).await
+}

@@ -1,0 +1,140 @@
+//! The condition of `--where`, and the partitions that it lets a read leave out.
+
+use super::table::Table;
+use super::text::{has_outer, rewritten, split};
+use publication_protocol::sql::lexer::bracketed;
+
+/// Two times with the same result of one of these functions are on the same day.
+const DAY_OR_LESS: [&str; 5] = ["toStartOfMinute", "toStartOfHour", "toStartOfDay", "toDate", "toYYYYMMDD"];
+/// Two times of the same day have the same result of each of these.
+const DAY_OR_MORE: [&str; 9] = [
+    "toStartOfDay",
+    "toDate",
+    "toYYYYMMDD",
+    "toMonday",
+    "toStartOfWeek",
+    "toYYYYMM",
+    "toStartOfMonth",
+    "toYear",
+    "toStartOfYear",
+];
+
+/// One SQL expression, which cannot reach outside of its brackets.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Filter(String);
+
+impl Filter {
+    pub(crate) fn parse(text: &str) -> Result<Self, &'static str> {
+        let is_more = has_outer(text, &[",", ";", "SELECT", "AS", "SETTINGS", "UNION"]);
+        let is_empty = publication_protocol::sql::lexer::outer_parts(text).is_empty();
+        if is_more || is_empty || bracketed(text).is_none() {
+            return Err(
+                "it is not one SQL expression. Write a condition such as \"day >= '2026-01-01'\", without WHERE",
+            );
+        }
+        Ok(Self(text.to_owned()))
+    }
+
+    /// Gives `now()` one value, so that every read of both sides selects the same rows.
+    pub(super) fn at(&self, now_seconds: u64) -> Self {
+        Self(rewritten(&self.0, &mut |name, bracket| {
+            (name.eq_ignore_ascii_case("now") && bracket == Some("()"))
+                .then(|| format!("toDateTime({now_seconds})"))
+        }))
+    }
+
+    /// Gives the conditions for a read of the table. No index judges the user's condition, and it applies after FINAL.
+    /// `local` is the table's name for SQL.
+    pub(super) fn conditions(&self, table: &Table, local: &str) -> Vec<String> {
+        let mut conditions = vec![format!("identity{}", in_brackets(&self.0))];
+        let of_partitions = table.columns_in(&table.partition_key);
+        let pruning = self.conjuncts().into_iter().filter(|conjunct| {
+            let read = table.columns_in(&[(*conjunct).to_owned()]);
+            !read.is_empty() && read.iter().all(|it| of_partitions.contains(it))
+        });
+        let pruning = Vec::from_iter(pruning.map(in_brackets)).join(" AND ");
+        // Partitions are left out before FINAL. A row's newer version or its tombstone must not be in one of them.
+        if !pruning.is_empty() && (!table.is_final() || keeps_keys_together(table)) {
+            conditions.push(format!(
+                "_partition_id IN (SELECT DISTINCT _partition_id FROM {local} WHERE {pruning})"
+            ));
+        }
+        conditions
+    }
+
+    /// Gives the parts of the condition that must all hold.
+    fn conjuncts(&self) -> Vec<&str> {
+        if has_outer(&self.0, &["OR", "?", "CASE"]) {
+            return vec![&self.0];
+        }
+        let mut is_in_between = false;
+        split(&self.0, |word| {
+            is_in_between |= word.eq_ignore_ascii_case("BETWEEN");
+            word.eq_ignore_ascii_case("AND") && !std::mem::take(&mut is_in_between)
+        })
+    }
+}
+
+/// A final comment ends with its line.
+fn in_brackets(text: &str) -> String {
+    format!("({text}\n)")
+}
+
+/// Whether all rows with one sorting key are in one partition.
+fn keeps_keys_together(table: &Table) -> bool {
+    let argument_of = |call: &str, functions: &[&str]| {
+        let (function, argument) = call.split_once('(')?;
+        functions.contains(&function).then(|| argument.to_owned())
+    };
+    table.partition_key.iter().all(|element| {
+        let period = argument_of(element, &DAY_OR_MORE);
+        table
+            .sorting_key
+            .iter()
+            .any(|it| it == element || (period.is_some() && argument_of(it, &DAY_OR_LESS) == period))
+            || table.columns_in(std::slice::from_ref(element)).iter().all(|it| table.is_sorted_by(it))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::table::tests::table;
+    use super::*;
+
+    #[test]
+    fn only_one_expression_is_a_filter() {
+        for good in ["a", "a IN (SELECT 1)", "a = ') --' -- why", "CAST(a AS UInt8) = 1"] {
+            assert!(Filter::parse(good).is_ok(), "{good}");
+        }
+        for bad in [
+            "",
+            "-- a",
+            "a, b",
+            "a) OR (b",
+            "(a",
+            "'a",
+            "a; DROP TABLE t",
+            "SELECT 1",
+            "a SETTINGS limit = 1",
+        ] {
+            assert!(Filter::parse(bad).is_err(), "{bad}");
+        }
+    }
+
+    #[test]
+    fn partitions_are_left_out_only_where_no_key_spans_two() {
+        let pruned = |engine: &str, key: &str, filter: &str| {
+            let table = table(&[("id", "UInt8"), ("at", "DateTime")], engine, [key, "toYYYYMM(at)"]);
+            let conditions = Filter::parse(filter).unwrap().conditions(&table, "t");
+            conditions.get(1).map(|it| it.split_once("WHERE ").unwrap().1.replace('\n', ""))
+        };
+        let between = "at BETWEEN 1 AND 2 AND id = 3";
+        assert_eq!(pruned("MergeTree", "id", between).as_deref(), Some("(at BETWEEN 1 AND 2 ))"));
+        assert_eq!(pruned("MergeTree", "id", "at > 1 AND id = 3 OR id = 4"), None);
+        assert_eq!(pruned("ReplacingMergeTree", "id", between), None);
+        assert_eq!(pruned("ReplacingMergeTree", "id, toYear(at)", between), None);
+        for key in ["id, at", "toDate(at), id", "toYYYYMM(at)"] {
+            assert!(pruned("ReplacingMergeTree", key, between).is_some(), "{key}");
+        }
+    }
+}

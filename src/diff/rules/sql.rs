@@ -1,0 +1,197 @@
+//! The queries with which one side hashes its rows. Each is a [`Select`], to which the side adds its servers and its settings.
+
+use super::Pair;
+use super::plan::{Compared, Plan, Value, Way};
+use publication_protocol::sql::data_type::{Kind, Type};
+use publication_protocol::sql::parse::TableName;
+use publication_protocol::sql::quoting::identifier;
+
+/// This number tells a server from all others, also from one whose disk was cloned.
+pub(in crate::diff) const SERVER: &str = "cityHash64(toString(serverUUID()), hostName(), tcpPort())";
+/// The values of all rows that are read for the report have about this many characters at most.
+const SHOWN_CHARACTERS: usize = 8_000_000;
+const VALUE_CHARACTERS_MAX: usize = 1_000;
+
+pub(in crate::diff) fn qualified(name: &TableName) -> String {
+    format!("{}.{}", identifier(&name.database), identifier(&name.table))
+}
+
+/// A query without its FROM.
+#[derive(Debug, Default)]
+pub(in crate::diff) struct Select {
+    pub with: String,
+    pub columns: Vec<String>,
+    pub is_final: bool,
+    pub conditions: Vec<String>,
+    pub group_by: Option<&'static str>,
+}
+
+/// The queries of one side. `__row` is the hash of a row's exact values, and `__key` that of its key.
+#[derive(Clone, Copy)]
+pub(in crate::diff) struct Queries<'a> {
+    plan: &'a Plan<'a>,
+    is_left: bool,
+    /// The rows that both TTLs have deleted by this time are left out.
+    expired_at_seconds: u64,
+}
+
+impl<'a> Queries<'a> {
+    pub(in crate::diff) fn of(plan: &'a Plan<'a>, expired_at_seconds: u64) -> Pair<Self> {
+        Pair { left: true, right: false }.map(|is_left| Self { plan, is_left, expired_at_seconds })
+    }
+
+    /// The first read gives the words of a `buckets::Total` for each bucket.
+    pub(in crate::diff) fn buckets(self) -> Select {
+        let expired = self.plan.expired(self.expired_at_seconds);
+        let sum = |value: &str| match &expired {
+            Some(expired) => format!("sumIf({value}, NOT ({expired}))"),
+            None => format!("sum({value})"),
+        };
+        let mut columns = vec![
+            SERVER.to_owned(),
+            "toUInt64(__bucket)".to_owned(),
+            "count()".to_owned(),
+            expired.as_ref().map_or("toUInt64(0)".to_owned(), |it| format!("countIf({it})")),
+            sum("__row"),
+            self.floats().map_or("toFloat64(0)".to_owned(), |it| sum(&it)),
+        ];
+        let unsure = self.plan.columns.iter().filter(|it| it.way == Way::Unsure);
+        columns.extend(unsure.map(|it| sum(&hash(["__row", &self.value(it).hashed]))));
+        Select { columns, group_by: Some("__bucket"), ..self.selected() }
+    }
+
+    /// The second read gives the words of a `buckets::Hashed` for each row of these buckets.
+    pub(in crate::diff) fn hashes(self, buckets: &[u16]) -> Select {
+        let floats = self.floats().unwrap_or_else(|| "toFloat64(0)".to_owned());
+        let mut select = self.unexpired();
+        select.conditions.push(format!("__bucket IN {buckets:?}"));
+        Select { columns: vec!["__row".to_owned(), "__key".to_owned(), floats], ..select }
+    }
+
+    /// The third read gives a `pairing::Group` for each of these rows, and one for all other rows of each of these keys.
+    pub(in crate::diff) fn groups(self, rows: &[u64], keys: &[u64], with_values: bool) -> Select {
+        let columns = Vec::from_iter(self.plan.columns.iter().filter(|it| it.way != Way::Unsure));
+        let hashes = columns.iter().map(|it| hash([self.value(it).hashed.as_str()]));
+        let floats = self.rounded().map(|(value, _)| format!("sum({value})"));
+        let width = (SHOWN_CHARACTERS / (rows.len() + keys.len()).max(1) / columns.len().max(1))
+            .clamp(8, VALUE_CHARACTERS_MAX);
+        let texts =
+            columns.iter().filter(|_| with_values).map(|it| format!("toValidUTF8({})", self.value(it).shown));
+        let cut = format!(
+            "__text -> if(lengthUTF8(__text) > {width}, concat(substringUTF8(__text, 1, {width}), '…'), __text)"
+        );
+        let mut select = self.unexpired();
+        select.conditions.push(format!("(__is_found OR {})", is_among("__key", keys)));
+        select.with +=
+            &format!(", {} AS __is_found, if(__is_found, __row, 0) AS __found", is_among("__row", rows));
+        select.columns = vec![
+            "__key".to_owned(),
+            "__found".to_owned(),
+            "count() AS __count".to_owned(),
+            "sum(__row) AS __sum".to_owned(),
+            format!("any({}) AS __hashes", array(hashes, "UInt64")),
+            format!("{} AS __floats", array(floats, "Float64")),
+            format!("any(toJSONString(arrayMap({cut}, {}))) AS __values", array(texts, "String")),
+        ];
+        Select { group_by: Some("__key, __found"), ..select }
+    }
+
+    /// Gives the words of a `pairing::Balance` for each of these keys, and for all other keys together. It reads without FINAL.
+    pub(in crate::diff) fn balances(self, signs: Pair<&str>, keys: &[u64]) -> Select {
+        let sign = format!("toInt64({})", identifier(self.own(signs)));
+        let others = self.plan.columns.iter().filter(|it| !signs.both().contains(&&it.name.as_str()));
+        let row = hash(others.map(|it| self.value(it).hashed.as_str()));
+        let columns = vec![
+            format!("if({}, __key, 0) AS __balanced", is_among("__key", keys)),
+            format!("sum({sign})"),
+            format!("sum({sign} * toInt64({row}))"),
+        ];
+        Select { columns, is_final: false, group_by: Some("__balanced"), ..self.unexpired() }
+    }
+
+    fn own<T>(self, pair: Pair<T>) -> T {
+        if self.is_left { pair.left } else { pair.right }
+    }
+
+    fn value(self, column: &Compared) -> &Value {
+        self.own(column.values.each())
+    }
+
+    fn selected(self) -> Select {
+        let (plan, table) = (self.plan, self.own(self.plan.tables));
+        let hashed = |column: &'a Compared| self.value(column).hashed.as_str();
+        let row = hash(plan.columns.iter().filter(|it| it.way != Way::Unsure).map(hashed));
+        let key = match plan.key.is_empty() {
+            true => "__row".to_owned(),
+            false => hash(plan.columns.iter().filter(|it| plan.key.contains(&it.name)).map(hashed)),
+        };
+        // If each hour or day is a bucket, new rows are in few of them, however many they are.
+        let bucket = match plan.time_column.as_deref().and_then(|name| table.column(name)) {
+            Some(day) if Type::parse(&day.data_type).kind() == Kind::Date => {
+                format!("ifNull(toInt64({}), 0)", identifier(&day.name))
+            }
+            Some(time) => format!("ifNull(intDiv(toInt64({}), 3600), 0)", identifier(&time.name)),
+            None => "__row".to_owned(),
+        };
+        Select {
+            with: format!("{row} AS __row, {key} AS __key, CAST({bucket}, 'UInt16') AS __bucket"),
+            is_final: table.is_final(),
+            conditions: plan
+                .filter
+                .iter()
+                .flat_map(|it| it.conditions(table, &qualified(&table.name)))
+                .collect(),
+            ..Select::default()
+        }
+    }
+
+    fn unexpired(self) -> Select {
+        let mut select = self.selected();
+        select
+            .conditions
+            .extend(self.plan.expired(self.expired_at_seconds).map(|it| format!("identity(NOT ({it}))")));
+        select
+    }
+
+    /// Gives each sum of floats on a scale on which its allowance is 1, with its position.
+    /// `asinh` grows like a number below 1, and like its logarithm above.
+    fn rounded(self) -> impl Iterator<Item = (String, usize)> {
+        self.plan.columns.iter().enumerate().filter_map(move |(at, column)| {
+            let Way::Rounded(allowance) = column.way else { return None };
+            Some((
+                format!(
+                    "ifNotFinite(asinh(toFloat64(ifNull({}, 0))), 0) / {allowance:e}",
+                    self.value(column).plain
+                ),
+                at,
+            ))
+        })
+    }
+
+    /// Gives one number for all rounded columns of a row. Each has a factor of its own, between 1 and 2 and with a random sign.
+    /// So the roundings of many rows cancel out, and two values that have changed places do not.
+    fn floats(self) -> Option<String> {
+        let weighted = self.rounded().map(|(value, at)| {
+            let random = format!("cityHash64(__row, {at})");
+            format!("{value} * if({random} % 2 = 0, 1, -1) * (1 + {random} % 1000003 / 1000003)")
+        });
+        let sum = Vec::from_iter(weighted).join(" + ");
+        (!sum.is_empty()).then(|| format!("CAST({sum}, 'Float64')"))
+    }
+}
+
+fn hash<'a>(arguments: impl IntoIterator<Item = &'a str>) -> String {
+    let arguments = Vec::from_iter(arguments).join(", ");
+    format!(
+        "CAST(cityHash64({}), 'UInt64')",
+        if arguments.is_empty() { "materialize(0)" } else { &arguments }
+    )
+}
+
+fn array(items: impl Iterator<Item = String>, data_type: &str) -> String {
+    format!("CAST([{}], 'Array({data_type})')", Vec::from_iter(items).join(", "))
+}
+
+fn is_among(hash: &str, all: &[u64]) -> String {
+    if all.is_empty() { "0".to_owned() } else { format!("{hash} IN {all:?}") }
+}

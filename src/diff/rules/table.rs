@@ -1,0 +1,305 @@
+//! What a comparison needs to know of one table: how its engine merges rows, its keys, its columns and its TTLs.
+
+use super::text::{changes_by_itself, elements, has_outer, reads, split};
+use publication_protocol::sql::data_type::Type;
+use publication_protocol::sql::engine::Engine;
+use publication_protocol::sql::lexer::{from_first_bracket, outer_parts, split_arguments, unquoted};
+use publication_protocol::sql::parse::TableName;
+use serde::Deserialize;
+
+/// A SELECT takes the messages out of a table with one of these engines.
+const QUEUES: [&str; 6] = ["Kafka", "RabbitMQ", "NATS", "S3Queue", "AzureQueue", "FileLog"];
+const OTHER_STORES: [&str; 8] =
+    ["Log", "TinyLog", "StripeLog", "Memory", "Join", "Set", "EmbeddedRocksDB", "File"];
+
+/// Where the rows of a table with some engine are.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::diff) enum Storage {
+    MergeTree,
+    /// Each server stores rows, with another engine than a MergeTree.
+    OtherEngine,
+    /// All servers read the same rows from Keeper.
+    Keeper,
+    Queue,
+    /// The table stores no rows. It is a view, or reads other tables or another system.
+    Elsewhere,
+}
+
+impl Storage {
+    pub(in crate::diff) fn of(engine: &str) -> Self {
+        match engine {
+            _ if engine.ends_with("MergeTree") => Self::MergeTree,
+            _ if OTHER_STORES.contains(&engine) => Self::OtherEngine,
+            _ if QUEUES.contains(&engine) => Self::Queue,
+            "KeeperMap" => Self::Keeper,
+            _ => Self::Elsewhere,
+        }
+    }
+
+    pub(in crate::diff) fn has_rows(self) -> bool {
+        !matches!(self, Self::Queue | Self::Elsewhere)
+    }
+}
+
+/// What FINAL does with the rows of one sorting key.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(in crate::diff) enum Merging {
+    /// The table is read without FINAL.
+    Nothing,
+    /// It keeps one row, or the last value of each column.
+    Replacing,
+    /// It adds up these columns, or all numbers if the list is empty.
+    Summing(Vec<String>),
+    Aggregating,
+    Collapsing {
+        sign: String,
+    },
+}
+
+/// A row of `system.tables`.
+#[derive(Debug, Clone, Deserialize)]
+pub(in crate::diff) struct Listed {
+    pub name: String,
+    pub uuid: String,
+    pub engine: String,
+    engine_full: String,
+    create_table_query: String,
+    as_select: String,
+    sorting_key: String,
+    partition_key: String,
+}
+
+impl Listed {
+    /// Gives the table that has the rows of a Distributed table or of a materialized view with TO, and the cluster of the former.
+    pub(in crate::diff) fn leads_to(&self) -> Option<(TableName, Option<String>)> {
+        if self.engine == "Distributed" {
+            let engine = Engine::parse(&self.engine_full);
+            return Some((TableName { database: engine.text(1)?, table: engine.text(2)? }, engine.text(0)));
+        }
+        let create = &self.create_table_query;
+        let words = Vec::from_iter(
+            outer_parts(create).into_iter().map(|it| &create[it]).take_while(|it| *it != "AS"),
+        );
+        let to = words.windows(4).find(|it| self.is_materialized_view() && it[0] == "TO" && it[2] == ".")?;
+        Some((TableName { database: unquoted(to[1]), table: unquoted(to[3]) }, None))
+    }
+
+    pub(in crate::diff) fn is_materialized_view(&self) -> bool {
+        self.engine == "MaterializedView"
+    }
+}
+
+/// Gives the names that the inner table of a materialized view without TO can have.
+pub(in crate::diff) fn inner_names(view: &str, uuid: &str) -> [String; 2] {
+    [format!(".inner_id.{uuid}"), format!(".inner.{view}")]
+}
+
+#[derive(Debug, Clone, Default, Deserialize, PartialEq, Eq)]
+pub(in crate::diff) struct Column {
+    pub name: String,
+    pub data_type: String,
+    pub position: u64,
+    default_kind: String,
+    default_expression: String,
+    /// It is the type of an aggregate state's result.
+    #[serde(skip)]
+    pub result_type: Option<String>,
+    /// The value depends on the time of the read, because of a TTL or of a default that some part does not store.
+    #[serde(skip)]
+    pub depends_on_time: bool,
+}
+
+impl Column {
+    pub(in crate::diff) fn is_state(&self) -> bool {
+        Type::parse(&self.data_type).name == "AggregateFunction"
+    }
+
+    pub(super) fn is_stored(&self) -> bool {
+        self.is_readable() && self.default_kind != "ALIAS"
+    }
+
+    pub(super) fn is_readable(&self) -> bool {
+        self.default_kind != "EPHEMERAL"
+    }
+
+    /// Whether a part that lacks this column gives another value in each read.
+    pub(in crate::diff) fn has_changing_default(&self) -> bool {
+        self.is_readable() && changes_by_itself(&self.default_expression)
+    }
+}
+
+/// A TTL that deletes rows.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Expiry {
+    pub at: String,
+    pub condition: Option<String>,
+}
+
+#[derive(Debug, Clone)]
+pub(in crate::diff) struct Table {
+    /// It is the name under which the table is read. For an inner table, that is its view's.
+    pub name: TableName,
+    pub storage: Storage,
+    pub is_replicated: bool,
+    pub merging: Merging,
+    /// It is a plain MergeTree, whose rows no merge changes.
+    pub is_plain: bool,
+    pub columns: Vec<Column>,
+    pub(super) sorting_key: Vec<String>,
+    pub(super) partition_key: Vec<String>,
+    pub(super) expiry: Vec<Expiry>,
+    /// It is the time zone of the server.
+    pub zone: String,
+    /// It says why the rows themselves depend on when they are read or merged, if they do.
+    pub unsteady: Option<&'static str>,
+}
+
+impl Table {
+    pub(in crate::diff) fn of(
+        name: TableName,
+        listed: &Listed,
+        mut columns: Vec<Column>,
+        zone: &str,
+    ) -> Result<Self, String> {
+        // `system.columns` leaves out the columns that the login may not see, so the definition says which there are.
+        let declared = from_first_bracket(&listed.create_table_query).and_then(split_arguments);
+        let (declared, _) =
+            declared.ok_or("the server hides its definition. Grant SELECT on the whole table")?;
+        for element in declared.iter().filter(|it| it.starts_with('`')) {
+            let own =
+                outer_parts(element).first().map(|it| unquoted(&element[it.clone()])).unwrap_or_default();
+            let hidden =
+                || format!("your login may not read its column {own}. Grant SELECT on the whole table");
+            let column = columns.iter_mut().find(|it| it.name == own).ok_or_else(hidden)?;
+            column.depends_on_time = has_outer(element, &["TTL"]);
+        }
+        columns.sort_by_key(|it| it.position);
+        let engine = Engine::parse(&listed.engine_full);
+        let family = listed.engine.trim_start_matches("Replicated").trim_start_matches("Shared");
+        let first = engine.own_arguments().first().map(String::as_str).unwrap_or_default();
+        let merging = match family.strip_suffix("MergeTree") {
+            None | Some("") => Merging::Nothing,
+            Some("Summing") => Merging::Summing(elements(first).iter().map(|it| unquoted(it)).collect()),
+            Some("Aggregating") => Merging::Aggregating,
+            Some("Collapsing" | "VersionedCollapsing") => Merging::Collapsing { sign: unquoted(first) },
+            Some(_) => Merging::Replacing,
+        };
+        let before_settings = split(&listed.engine_full, |word| word == "SETTINGS")[0];
+        let ttl = split(before_settings, |word| word == "TTL").get(1).copied().unwrap_or_default();
+        let unsteady = if has_outer(ttl, &["GROUP"]) {
+            Some("has a TTL with GROUP BY, which changes rows whenever they merge")
+        } else if family == "GraphiteMergeTree" {
+            Some("thins its rows out as they age")
+        } else {
+            changes_by_itself(&listed.as_select)
+                .then_some("calls a function of the clock, of chance or of a dictionary")
+        };
+        Ok(Self {
+            name,
+            storage: Storage::of(&listed.engine),
+            is_replicated: listed.engine.ends_with("MergeTree") && family != listed.engine,
+            merging,
+            is_plain: family == "MergeTree",
+            columns,
+            sorting_key: elements(&listed.sorting_key),
+            partition_key: elements(&listed.partition_key),
+            expiry: if unsteady.is_some() { Vec::new() } else { deleting(ttl) },
+            zone: zone.to_owned(),
+            unsteady,
+        })
+    }
+
+    pub(in crate::diff) fn shown(&self) -> String {
+        format!("{}.{}", self.name.database, self.name.table)
+    }
+
+    pub(in crate::diff) fn is_final(&self) -> bool {
+        self.merging != Merging::Nothing
+    }
+
+    pub(super) fn column(&self, name: &str) -> Option<&Column> {
+        self.columns.iter().find(|it| it.name == name && it.is_readable())
+    }
+
+    /// Gives the columns that these expressions read.
+    pub(super) fn columns_in(&self, expressions: &[String]) -> Vec<&Column> {
+        self.columns.iter().filter(|column| expressions.iter().any(|it| reads(it, &column.name))).collect()
+    }
+
+    /// Whether the column itself, and not only a function of it, is an element of the sorting key.
+    pub(super) fn is_sorted_by(&self, column: &Column) -> bool {
+        self.sorting_key.iter().any(|it| unquoted(it) == column.name && outer_parts(it).len() == 1)
+    }
+
+    /// Whether one query can read both, and treat their rows alike.
+    pub(in crate::diff) fn is_like(&self, other: &Self) -> bool {
+        let columns = |table: &Self| {
+            let mut all =
+                Vec::from_iter(table.columns.iter().map(|it| (it.name.clone(), it.data_type.clone())));
+            all.sort();
+            all
+        };
+        columns(self) == columns(other)
+            && self.merging == other.merging
+            && self.sorting_key == other.sorting_key
+            && self.partition_key == other.partition_key
+    }
+}
+
+fn deleting(ttl: &str) -> Vec<Expiry> {
+    let rules = split(ttl, |word| word == ",").into_iter();
+    let rules = rules.filter(|rule| !rule.is_empty() && !has_outer(rule, &["TO", "RECOMPRESS"]));
+    let parsed = rules.map(|rule| {
+        let pieces = split(rule, |word| word == "WHERE");
+        Expiry {
+            at: split(pieces[0], |word| word == "DELETE")[0].trim().to_owned(),
+            condition: pieces.get(1).map(|it| it.trim().to_owned()),
+        }
+    });
+    parsed.collect()
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use super::*;
+
+    /// `columns` are names with their types. `engine` is as `engine_full` prints it.
+    pub(in crate::diff::rules) fn table(
+        columns: &[(&str, &str)],
+        engine: &str,
+        [sorting_key, partition_key]: [&str; 2],
+    ) -> Table {
+        let listed = Listed {
+            name: "t".to_owned(),
+            uuid: String::new(),
+            engine: Engine::parse(engine).name,
+            engine_full: engine.to_owned(),
+            create_table_query: "CREATE TABLE d.t ()".to_owned(),
+            as_select: String::new(),
+            sorting_key: sorting_key.to_owned(),
+            partition_key: partition_key.to_owned(),
+        };
+        let column = |(name, data_type): &(&str, &str)| Column {
+            name: (*name).to_owned(),
+            data_type: (*data_type).to_owned(),
+            ..Column::default()
+        };
+        Table::of(TableName::default(), &listed, columns.iter().map(column).collect(), "UTC").unwrap()
+    }
+
+    #[test]
+    fn only_the_ttls_that_delete_rows_are_expiries() {
+        let ttl = "MergeTree ORDER BY a TTL d + toIntervalDay(1) TO VOLUME 'cold', f(d, 2) WHERE a = ' TO ', d SETTINGS x = 1";
+        let expiry = |at: &str, condition: Option<&str>| Expiry {
+            at: at.to_owned(),
+            condition: condition.map(str::to_owned),
+        };
+        assert_eq!(
+            table(&[], ttl, ["a", ""]).expiry,
+            [expiry("f(d, 2)", Some("a = ' TO '")), expiry("d", None)]
+        );
+        let rolled_up =
+            table(&[], "MergeTree ORDER BY a TTL d GROUP BY a SET b = max(b), c = min(c)", ["a", ""]);
+        assert!(rolled_up.expiry.is_empty() && rolled_up.unsteady.is_some());
+    }
+}

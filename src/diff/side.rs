@@ -1,0 +1,330 @@
+//! One side of a comparison: a table on the servers that are read. It sends the queries, and reads the system tables around them.
+
+use super::cluster::{Cluster, Server};
+use super::rules::policies::hiding;
+use super::rules::sql::{SERVER, Select, qualified};
+use super::rules::table::{Merging, Storage, Table};
+use super::site::Site;
+use super::{Result, Unknown};
+use publication_protocol::sql::quoting::literal;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+
+/// A merge between two counts makes the second one lower, but not this many times in a row.
+const COUNTS_MAX: usize = 3;
+const WORD_BYTES: usize = 8;
+
+pub(super) struct Side<'a> {
+    pub site: &'a Site,
+    pub cluster: Rc<Cluster>,
+    pub table: Table,
+    pub servers: Vec<Server>,
+    /// These are the table's names in `system.parts`.
+    pub stored_as: BTreeSet<String>,
+    /// Queries go to all servers of the cluster, and only `servers` read. Otherwise the server of the URL reads by itself.
+    pub is_routed: bool,
+    /// Some other server does not answer or lacks the table, so a query must go on without those that fail to connect.
+    pub skips_servers: bool,
+}
+
+/// What the parts of a partition on one server show of its inserts and mutations. Merges do not change it.
+#[derive(Debug, Deserialize, PartialEq, Eq)]
+pub(super) struct Partition {
+    pub partition_id: String,
+    pub last_block: i64,
+    pub last_mutation: u64,
+}
+
+#[derive(Deserialize)]
+struct Named {
+    name: String,
+}
+
+impl Side<'_> {
+    /// Completes the table with what only further queries show. Fails if the login does not see all of its rows.
+    pub(super) async fn prepare(&mut self, without_final: bool) -> Result<()> {
+        if without_final {
+            self.table.merging = Merging::Nothing;
+        }
+        let stored = self.table.storage.has_rows().then_some(&self.table.name);
+        for (server, policies) in
+            self.servers.iter().filter_map(|it| Some((it, self.cluster.policies.as_ref()?.get(&it.id)?)))
+        {
+            if let Some(policy) = hiding(policies, stored) {
+                let (name, shown, address) = (&policy.name, self.table.shown(), &server.address);
+                return Err(Unknown(format!(
+                    "the row policy {name} on {address} may hide rows of {shown} from your login. Use one that sees all rows"
+                )));
+            }
+        }
+        self.find_result_types().await?;
+        if self.table.storage == Storage::MergeTree {
+            self.find_unstored_defaults().await;
+            self.check_sees_all_rows().await?;
+        }
+        Ok(())
+    }
+
+    async fn find_result_types(&mut self) -> Result<()> {
+        let mut states = Vec::from_iter(self.table.columns.iter_mut().filter(|it| it.is_state()));
+        if states.is_empty() {
+            return Ok(());
+        }
+        let each = states.iter().map(|it| {
+            format!("toTypeName(finalizeAggregation(defaultValueOfTypeName({})))", literal(&it.data_type))
+        });
+        let sql = format!(
+            "SELECT arrayJoin([{}]) AS name SETTINGS {}",
+            Vec::from_iter(each).join(", "),
+            self.cluster.settings
+        );
+        for (column, result) in states.iter_mut().zip(self.cluster.session.rows::<Named>(&sql, &[]).await?) {
+            column.result_type = Some(result.name);
+        }
+        Ok(())
+    }
+
+    /// Without a grant on `system.parts_columns`, such a column is compared like any other, and so shows as a difference.
+    async fn find_unstored_defaults(&mut self) {
+        let names = Vec::from_iter(
+            self.table.columns.iter().filter(|it| it.has_changing_default()).map(|it| literal(&it.name)),
+        )
+        .join(", ");
+        if names.is_empty() {
+            return;
+        }
+        let select = format!(
+            "SELECT DISTINCT arrayJoin(arrayFilter(wanted -> NOT has(stored, wanted), [{names}])) AS name FROM \
+             (SELECT groupArrayIf(column, column IN ({names})) AS stored FROM system.parts_columns WHERE {} \
+             AND NOT startsWith(partition_id, 'patch-') GROUP BY name)",
+            self.is_own_part()
+        );
+        let unstored = self.ask::<Named>(&select).await.unwrap_or_default();
+        for column in &mut self.table.columns {
+            column.depends_on_time |= unstored.values().flatten().any(|it| it.name == column.name);
+        }
+    }
+
+    /// Some policies hide rows without applying to the login, and a cluster without a secret reads as another user. Both show here.
+    async fn check_sees_all_rows(&self) -> Result<()> {
+        let count = format!(
+            "SELECT {SERVER}, count() FROM {} SETTINGS {}, apply_deleted_mask = 0",
+            self.source(),
+            self.settings()
+        );
+        let mut short = None;
+        for _ in 0..COUNTS_MAX {
+            let (stored, mut seen) = (self.stored_rows().await?, BTreeMap::new());
+            self.read_words(&count, 2, |words| Ok(_ = seen.insert(words[0], words[1]))).await?;
+            short = self.servers.iter().find(|it| seen.get(&it.id) < stored.get(&it.id));
+            if short.is_none() {
+                break;
+            }
+        }
+        short.map_or(Ok(()), |server| {
+            let (shown, address) = (self.table.shown(), &server.address);
+            Err(Unknown(format!("{address} shows your login fewer rows of {shown} than it stores, as under a row policy. Use one that sees all rows")))
+        })
+    }
+
+    /// A server that was skipped gives no rows, just like one on which none match. So it must have none at all.
+    pub(super) async fn check_was_read(&self, answered: &BTreeSet<u64>) -> Result<()> {
+        if !(self.is_routed && self.skips_servers) || self.servers.iter().all(|it| answered.contains(&it.id))
+        {
+            return Ok(());
+        }
+        let stored = self.stored_rows().await?;
+        let Some(server) =
+            self.servers.iter().find(|it| !answered.contains(&it.id) && stored.get(&it.id) != Some(&0))
+        else {
+            return Ok(());
+        };
+        Err(Unknown(format!(
+            "{} gave no rows of {}, and may have been skipped. Compare its shard with --local",
+            server.address,
+            self.table.shown()
+        )))
+    }
+
+    async fn stored_rows(&self) -> Result<BTreeMap<u64, u64>> {
+        #[derive(Deserialize)]
+        struct Stored {
+            rows: u64,
+        }
+        let database = literal(&self.table.name.database);
+        let select = format!(
+            "SELECT ifNull(total_rows, 0) AS rows FROM system.tables WHERE database = {database} AND name IN ({})",
+            self.names()
+        );
+        Ok(self
+            .ask::<Stored>(&select)
+            .await?
+            .into_iter()
+            .map(|(id, rows)| (id, rows.iter().map(|it| it.rows).sum()))
+            .collect())
+    }
+
+    /// Gives none if the table has no parts, or if the login may not list them.
+    pub(super) async fn partitions(&self) -> Option<BTreeMap<u64, Vec<Partition>>> {
+        if self.table.storage != Storage::MergeTree {
+            return None;
+        }
+        let select = format!(
+            "SELECT partition_id, max(max_block_number) AS last_block, maxIf(data_version, data_version != min_block_number) AS last_mutation \
+             FROM system.parts WHERE {} GROUP BY partition_id ORDER BY partition_id",
+            self.is_own_part()
+        );
+        self.ask(&select).await.ok()
+    }
+
+    /// Gives each row of the answer to `take`. All its columns have 8 bytes.
+    pub(super) async fn words(
+        &self,
+        select: Select,
+        width: usize,
+        take: impl FnMut(&[u64]) -> std::io::Result<()>,
+    ) -> Result<()> {
+        self.read_words(&self.sql(select), width, take).await
+    }
+
+    pub(super) async fn rows<T: DeserializeOwned>(
+        &self,
+        select: Select,
+        mut take: impl FnMut(T),
+    ) -> Result<()> {
+        let mut rest = Vec::new();
+        let lines = |bytes: &[u8]| {
+            rest.extend_from_slice(bytes);
+            let whole = memchr::memrchr(b'\n', &rest).map_or(0, |at| at + 1);
+            for row in serde_json::Deserializer::from_slice(&rest[..whole]).into_iter() {
+                take(row?);
+            }
+            rest.drain(..whole);
+            Ok(())
+        };
+        self.download(&format!("{} FORMAT JSONEachRow", self.sql(select)), lines).await?;
+        self.check_is_whole(&rest)
+    }
+
+    async fn read_words(
+        &self,
+        sql: &str,
+        width: usize,
+        mut take: impl FnMut(&[u64]) -> std::io::Result<()>,
+    ) -> Result<()> {
+        let (mut rest, mut words) = (Vec::new(), Vec::new());
+        let rows = |bytes: &[u8]| {
+            rest.extend_from_slice(bytes);
+            let whole = rest.len() - rest.len() % (width * WORD_BYTES);
+            words.clear();
+            words.extend(rest[..whole].as_chunks::<WORD_BYTES>().0.iter().copied().map(u64::from_le_bytes));
+            rest.drain(..whole);
+            words.chunks(width).try_for_each(&mut take)
+        };
+        self.download(&format!("{sql} FORMAT RowBinary"), rows).await?;
+        self.check_is_whole(&rest)
+    }
+
+    fn check_is_whole(&self, rest: &[u8]) -> Result<()> {
+        if rest.is_empty() {
+            Ok(())
+        } else {
+            Err(Unknown(format!("the answer about {} ends in the middle of a row", self.table.shown())))
+        }
+    }
+
+    async fn download(&self, sql: &str, take: impl FnMut(&[u8]) -> std::io::Result<()>) -> Result<()> {
+        let (id, size) = (
+            format!("{}-{:08x}", self.site.tag, rand::random::<u32>()),
+            (4 * sql.len()).max(1 << 18).to_string(),
+        );
+        let settings = [
+            ("query_id", id.as_str()),
+            ("max_query_size", &size),
+            // An error then comes in place of the answer, and not in its middle.
+            ("wait_end_of_query", "1"),
+            ("http_write_exception_in_output_format", "0"),
+            // The server ends such a query when the command ends, however that happens.
+            ("readonly", "2"),
+            ("cancel_http_readonly_queries_on_client_close", "1"),
+        ];
+        let failed = |error| Unknown::from(error).within(&format!("cannot read {}", self.table.shown()));
+        self.cluster.session.download(sql, &settings, take).await.map_err(failed)
+    }
+
+    fn sql(&self, select: Select) -> String {
+        let Select { with, columns, is_final, mut conditions, group_by } = select;
+        let ids = Vec::from_iter(self.servers.iter().map(|it| it.id));
+        if self.is_routed {
+            conditions.insert(0, format!("has(CAST({ids:?}, 'Array(UInt64)'), {SERVER})"));
+        } else if self.table.storage != Storage::Elsewhere {
+            let elsewhere = "'the URL leads to several servers. Use that of one'";
+            conditions.insert(
+                0,
+                format!(
+                    "(SELECT throwIf(NOT has(CAST({ids:?}, 'Array(UInt64)'), {SERVER}), {elsewhere})) = 0"
+                ),
+            );
+        }
+        format!(
+            "WITH {with} SELECT {} FROM {}{}{}{} SETTINGS {}",
+            columns.join(", "),
+            self.source(),
+            if is_final { " FINAL" } else { "" },
+            if conditions.is_empty() {
+                String::new()
+            } else {
+                format!(" WHERE {}", conditions.join(" AND "))
+            },
+            group_by.map(|keys| format!(" GROUP BY {keys}")).unwrap_or_default(),
+            self.settings()
+        )
+    }
+
+    fn source(&self) -> String {
+        let name = &self.table.name;
+        match self.cluster.name.as_ref().filter(|_| self.is_routed) {
+            Some(cluster) => format!(
+                "clusterAllReplicas({}, {}, {})",
+                literal(cluster),
+                literal(&name.database),
+                literal(&name.table)
+            ),
+            None => qualified(name),
+        }
+    }
+
+    fn settings(&self) -> String {
+        if !self.is_routed {
+            return self.cluster.settings.clone();
+        }
+        // A server that is not chosen reads nothing only with the analyzer, and only if the query reaches it over the network.
+        format!(
+            "{}, distributed_group_by_no_merge = 1, skip_unavailable_shards = {}, allow_experimental_analyzer = 1, prefer_localhost_replica = {}",
+            self.cluster.settings,
+            u8::from(self.skips_servers),
+            u8::from(self.servers.iter().any(|it| it.is_own))
+        )
+    }
+
+    /// Gives the answers of this side's servers.
+    async fn ask<T: DeserializeOwned>(&self, select: &str) -> Result<BTreeMap<u64, Vec<T>>> {
+        let mut answers = self.cluster.ask(select).await?;
+        answers.retain(|id, _| self.servers.iter().any(|it| it.id == *id));
+        Ok(answers)
+    }
+
+    fn names(&self) -> String {
+        Vec::from_iter(self.stored_as.iter().map(|it| literal(it))).join(", ")
+    }
+
+    fn is_own_part(&self) -> String {
+        format!(
+            "active AND database = {} AND table IN ({})",
+            literal(&self.table.name.database),
+            self.names()
+        )
+    }
+}

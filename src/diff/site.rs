@@ -1,0 +1,173 @@
+//! One URL and one login: which clusters its server is in, and how far the login's running reads have come.
+
+use super::cluster::Cluster;
+use super::rules::clusters::{Member, choose};
+use super::rules::policies::hides_tables;
+use super::rules::sql::SERVER;
+use super::settings::FIRST;
+use super::{Result, Unknown};
+use crate::loader::Session;
+use publication_protocol::sql::quoting::{identifier, literal};
+use serde::Deserialize;
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::time::{Duration, Instant};
+
+/// Which servers a site reads, as the user has asked.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Reach {
+    pub cluster: Option<String>,
+    /// Only the server of the URL is read.
+    pub is_local: bool,
+    pub max_threads: Option<u32>,
+    /// It is the option that names the cluster, for messages.
+    pub cluster_option: &'static str,
+}
+
+#[derive(Deserialize)]
+struct Login {
+    server: u64,
+    now_seconds: u64,
+    roles: Vec<String>,
+}
+
+pub(crate) struct Site {
+    session: Rc<Session>,
+    pub(super) reach: Reach,
+    login: Login,
+    members: Vec<Member>,
+    clusters: RefCell<BTreeMap<Option<String>, Rc<Cluster>>>,
+    /// The id of each long read begins with it.
+    pub(super) tag: String,
+    begun: Instant,
+}
+
+impl Site {
+    pub(crate) async fn connect(session: Session, reach: Reach) -> Result<Self> {
+        let login = format!(
+            "SELECT {SERVER} AS server, toUInt32(now()) AS now_seconds, enabledRoles() AS roles SETTINGS {FIRST}"
+        );
+        let login = match session.rows::<Login>(&login, &[]).await {
+            Ok(mut rows) => {
+                rows.pop().ok_or_else(|| Unknown(format!("{} gave an empty answer", session.label())))?
+            }
+            Err(crate::loader::Error::Refused(_))
+                if lines(&session, "SELECT getSetting('readonly')").await == Ok(vec!["1".to_owned()]) =>
+            {
+                return Err(Unknown(format!(
+                    "your login on {} has readonly = 1, which forbids the settings that make a read complete. It needs readonly = 2",
+                    session.label()
+                )));
+            }
+            Err(error) => return Err(error.into()),
+        };
+        let mut members = Vec::new();
+        if !reach.is_local {
+            let sql = format!(
+                "SELECT cluster, shard_num AS shard, replica_num AS replica, concat(host_name, ':', toString(port)) AS address, \
+                 toBool(is_local) AS is_local, toBool(database_shard_name != '') AS of_database FROM system.clusters \
+                 ORDER BY cluster, shard, replica SETTINGS {FIRST}"
+            );
+            let unlisted = |error| {
+                Unknown::from(error)
+                    .within("cannot tell whether there are other shards, which --local would ignore")
+            };
+            members = session.rows(&sql, &[]).await.map_err(unlisted)?;
+        }
+        let tag = format!("diff-{:016x}", rand::random::<u64>());
+        Ok(Self {
+            session: Rc::new(session),
+            reach,
+            login,
+            members,
+            clusters: RefCell::default(),
+            tag,
+            begun: Instant::now(),
+        })
+    }
+
+    /// It is the server's time at the start.
+    pub(super) fn now_seconds(&self) -> u64 {
+        self.login.now_seconds
+    }
+
+    pub(super) fn age(&self) -> Duration {
+        self.begun.elapsed()
+    }
+
+    pub(super) fn label(&self) -> &str {
+        self.session.label()
+    }
+
+    /// Gives the cluster of a database's tables. `preferred` is that of a Distributed table.
+    pub(super) async fn cluster(&self, database: &str, preferred: Option<&str>) -> Result<Rc<Cluster>> {
+        let option = self.reach.cluster_option;
+        let name = match self.reach.cluster.as_deref().filter(|_| !self.reach.is_local) {
+            Some(name) if self.members.iter().all(|it| it.cluster != name) => {
+                return Err(Unknown(format!("{option}: {} has no cluster {name}", self.session.label())));
+            }
+            Some(name) => Some(name),
+            None => choose(&self.members, database, preferred).map_err(|why| {
+                Unknown(format!(
+                    "{}: {why}. Choose one with {option}, or read only this server with --local",
+                    self.session.label()
+                ))
+            })?,
+        };
+        let key = name.map(str::to_owned);
+        if let Some(known) = self.clusters.borrow().get(&key) {
+            return Ok(Rc::clone(known));
+        }
+        let members = Vec::from_iter(self.members.iter().filter(|it| Some(it.cluster.as_str()) == name));
+        let cluster = Rc::new(
+            Cluster::survey(Rc::clone(&self.session), &members, self.login.server, self.reach.max_threads)
+                .await?,
+        );
+        self.clusters.borrow_mut().insert(key, Rc::clone(&cluster));
+        Ok(cluster)
+    }
+
+    /// Fails unless the login sees every table of the database. `system.tables` leaves the others out without a word.
+    pub(super) async fn check_sees_all_of(&self, database: &str) -> Result<()> {
+        let hidden = Unknown(format!(
+            "your login may not see all tables of {database}. Grant SELECT ON {}.*, or name single tables",
+            identifier(database)
+        ));
+        let any_table = format!("EXISTS TABLE {}.{}", identifier(database), identifier(&self.tag));
+        let holders =
+            String::from_iter(self.login.roles.iter().map(|role| format!(", {}", identifier(role))));
+        let grants = lines(&self.session, &format!("SHOW GRANTS FOR CURRENT_USER{holders}")).await?;
+        if lines(&self.session, &any_table).await.is_err()
+            || grants.iter().any(|line| hides_tables(line, database))
+        {
+            return Err(hidden);
+        }
+        Ok(())
+    }
+
+    /// Gives the rows that the running reads have read, and about how many they will. It needs a grant on `system.processes`.
+    pub(crate) async fn progress(&self) -> Option<(u64, u64)> {
+        #[derive(Deserialize)]
+        struct Progress {
+            read: u64,
+            all: u64,
+        }
+        let sql = format!(
+            "SELECT sum(read_rows) AS read, sum(total_rows_approx) AS all FROM system.processes WHERE startsWith(query_id, {}) SETTINGS {FIRST}",
+            literal(&self.tag)
+        );
+        self.session.rows::<Progress>(&sql, &[]).await.ok()?.pop().map(|it| (it.read, it.all))
+    }
+}
+
+/// Runs a statement without any setting, so that the strictest login may.
+async fn lines(session: &Session, sql: &str) -> Result<Vec<String>> {
+    let mut body = Vec::new();
+    let keep = |bytes: &[u8]| {
+        body.extend_from_slice(bytes);
+        Ok(())
+    };
+    session.download(&format!("{sql} FORMAT TabSeparatedRaw"), &[], keep).await?;
+    Ok(String::from_utf8_lossy(&body).lines().map(str::to_owned).collect())
+}

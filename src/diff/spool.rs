@@ -1,0 +1,78 @@
+//! Keeps the hashes of the second read in temporary files, so that the command's memory does not grow with them.
+
+use super::rules::Pair;
+use super::rules::buckets::{FOUND_MAX, Hashed, Total};
+use super::rules::pairing::Found;
+use std::collections::HashMap;
+use std::fs::File;
+use std::io::{BufRead, BufReader, BufWriter, Read, Result, Seek, Write};
+
+/// The hashes of one file are compared in memory, where this many take about 50 MiB.
+const ROWS_PER_FILE: u64 = 900_000;
+/// A record has the three words of a hashed row, and one byte for its side.
+const RECORD_BYTES: usize = 25;
+
+/// All rows with one hash are in one file. The files have no names, so they end with the process.
+pub(super) struct Spool {
+    files: Vec<BufWriter<File>>,
+    pub totals: Pair<Total>,
+}
+
+/// What the second read has found.
+#[derive(Default)]
+pub(super) struct Listing {
+    /// They are ordered by key.
+    pub found: Vec<Found>,
+    /// There were more than [`FOUND_MAX`].
+    pub is_partial: bool,
+}
+
+/// The left side's rows with one hash, less the right side's.
+struct Surplus {
+    key: u64,
+    rows: i64,
+    floats: f64,
+}
+
+impl Spool {
+    pub(super) fn for_rows(rows: u64) -> Result<Self> {
+        let files = (0..=rows / ROWS_PER_FILE).map(|_| tempfile::tempfile().map(BufWriter::new));
+        Ok(Self { files: files.collect::<Result<_>>()?, totals: Pair::default() })
+    }
+
+    pub(super) fn add(&mut self, is_left: bool, row: Hashed) -> Result<()> {
+        if is_left { &mut self.totals.left } else { &mut self.totals.right }.add(row.total());
+        // The low bits are the bucket's.
+        let at = (row.row >> 32) as usize % self.files.len();
+        self.files[at]
+            .write_all([row.row, row.key, row.floats.to_bits()].map(u64::to_le_bytes).as_flattened())?;
+        self.files[at].write_all(&[u8::from(is_left)])
+    }
+
+    pub(super) fn compare(self, allows_new_rows: bool) -> Result<Listing> {
+        let (mut listing, mut all) = (Listing::default(), HashMap::<u64, Surplus>::new());
+        for file in self.files {
+            let mut file = BufReader::new(file.into_inner()?);
+            file.rewind()?;
+            while !file.fill_buf()?.is_empty() {
+                let mut record = [0; RECORD_BYTES];
+                file.read_exact(&mut record)?;
+                let (words, side) = record.as_chunks();
+                let row = Hashed::of(&[words[0], words[1], words[2]].map(u64::from_le_bytes));
+                let sign: i8 = if side == [1] { 1 } else { -1 };
+                let surplus = all.entry(row.row).or_insert(Surplus { key: row.key, rows: 0, floats: 0.0 });
+                surplus.rows += i64::from(sign);
+                surplus.floats += f64::from(sign) * row.floats;
+            }
+            for (row, Surplus { key, rows, floats }) in all.drain() {
+                if (rows != 0 || floats.abs() > 1.0) && !(allows_new_rows && rows < 0) {
+                    listing.found.push(Found { key, row, surplus: rows.cmp(&0) });
+                }
+            }
+            listing.found.sort_unstable();
+            listing.is_partial |= listing.found.len() > FOUND_MAX;
+            listing.found.truncate(FOUND_MAX);
+        }
+        Ok(listing)
+    }
+}
