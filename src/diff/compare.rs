@@ -79,6 +79,14 @@ impl Comparison<'_> {
         if self.plan.only_on != Pair::default() {
             self.report.differs();
         }
+        if !self.plan.hidden.is_empty() {
+            let names = self.plan.hidden.join(", ");
+            self.report.cannot_tell(Unknown(format!(
+                "your login may not read these columns: {names}. Grant SELECT on them, or use --ignore-column"
+            )));
+        }
+        self.report.key_is_unique =
+            !self.options.key.is_empty() || self.plan.tables.both().iter().any(|it| it.is_final());
         let before = self.partitions().await?;
         let mut buckets = self.buckets().await?;
         for (side, read) in [&mut self.report.left, &mut self.report.right].into_iter().zip(buckets.both()) {
@@ -125,27 +133,25 @@ impl Comparison<'_> {
             (Closer::Unfinished, _) => {
                 self.report.cannot_tell(Unknown(format!("too many rows seemed to differ for a closer look, and the examined ones did not. {NARROW}")));
             }
-            (Closer::Equal | Closer::Vanished, _) => {
-                let unsure = self
-                    .plan
-                    .columns
-                    .iter()
-                    .filter(|it| it.way == Way::Unsure)
-                    .zip(buckets.left.unsure.iter().zip(&buckets.right.unsure));
-                let names = Vec::from_iter(
-                    unsure.filter(|(_, (left, right))| left != right).map(|(it, _)| it.name.as_str()),
-                )
-                .join(", ");
-                if !names.is_empty() {
-                    self.report.cannot_tell(Unknown(format!(
-                        "the other columns are equal, but not these, whose values depend on the order of merges or on the time of the read: {names}. --ignore-column leaves one out"
-                    )));
-                }
-            }
+            (Closer::Equal | Closer::Vanished, _) => {}
+        }
+        // Each of these sums also covers the exact columns, so it differs whenever they do.
+        let unsure = self.plan.columns.iter().filter(|it| it.way == Way::Unsure);
+        let unsure = unsure.zip(buckets.left.unsure.iter().zip(&buckets.right.unsure));
+        let names =
+            Vec::from_iter(unsure.filter(|(_, (left, right))| left != right).map(|(it, _)| it.name.as_str()));
+        if !names.is_empty() {
+            self.report.cannot_tell(Unknown(format!(
+                "these columns may differ, but their values depend on the order of merges or on the time of the read: {}. --ignore-column leaves one out",
+                names.join(", ")
+            )));
         }
         if self.options.allows_new_rows && !self.report.at_least && *closer != Closer::Unfinished {
             self.report.new_rows =
                 (buckets.right.rows() + self.report.only_left).saturating_sub(buckets.left.rows());
+        }
+        if self.options.filter.is_some() && buckets.both().iter().all(|it| it.rows() + it.expiring == 0) {
+            self.report.notes.push("No row of either side meets --where.".to_owned());
         }
         let zones = Vec::from_iter(
             self.sides
@@ -182,7 +188,7 @@ impl Comparison<'_> {
             .at_once(async |(side, queries)| {
                 let mut buckets = Buckets::new(unsure);
                 side.words(queries.buckets(), buckets.words(), |words| Ok(buckets.add(words))).await?;
-                side.check_was_read(&buckets.servers).await?;
+                side.check_was_read(&buckets.servers, queries.count()).await?;
                 Ok(buckets)
             })
             .await

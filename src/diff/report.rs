@@ -52,6 +52,9 @@ pub(crate) struct TableReport {
     pub notes: Vec<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub rows: Vec<RowReport>,
+    /// Otherwise the key alone does not say which row has changed.
+    #[serde(skip)]
+    pub key_is_unique: bool,
     /// These are the names for the values of `rows`, in the order of the left table.
     #[serde(skip)]
     pub columns: Vec<String>,

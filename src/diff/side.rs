@@ -3,9 +3,10 @@
 use super::cluster::{Cluster, Server};
 use super::rules::policies::hiding;
 use super::rules::sql::{SERVER, Select, qualified};
-use super::rules::table::{Merging, Storage, Table};
+use super::rules::table::{Column, Merging, Storage, Table};
 use super::site::Site;
 use super::{Result, Unknown};
+use futures::TryFutureExt;
 use publication_protocol::sql::quoting::literal;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -14,6 +15,7 @@ use std::rc::Rc;
 
 /// A merge between two counts makes the second one lower, but not this many times in a row.
 const COUNTS_MAX: usize = 3;
+const IS_NO_PATCH: &str = "NOT startsWith(partition_id, 'patch-')";
 const WORD_BYTES: usize = 8;
 
 pub(super) struct Side<'a> {
@@ -72,9 +74,8 @@ impl Side<'_> {
         if states.is_empty() {
             return Ok(());
         }
-        let each = states.iter().map(|it| {
-            format!("toTypeName(finalizeAggregation(defaultValueOfTypeName({})))", literal(&it.data_type))
-        });
+        let empty = |it: &Column| format!("defaultValueOfTypeName({})", literal(&it.data_type));
+        let each = states.iter().map(|it| format!("toTypeName({})", it.compared(&empty(it))));
         let sql = format!(
             "SELECT arrayJoin([{}]) AS name SETTINGS {}",
             Vec::from_iter(each).join(", "),
@@ -98,7 +99,7 @@ impl Side<'_> {
         let select = format!(
             "SELECT DISTINCT arrayJoin(arrayFilter(wanted -> NOT has(stored, wanted), [{names}])) AS name FROM \
              (SELECT groupArrayIf(column, column IN ({names})) AS stored FROM system.parts_columns WHERE {} \
-             AND NOT startsWith(partition_id, 'patch-') GROUP BY name)",
+             AND {IS_NO_PATCH} GROUP BY name)",
             self.is_own_part()
         );
         let unstored = self.ask::<Named>(&select).await.unwrap_or_default();
@@ -129,41 +130,40 @@ impl Side<'_> {
         })
     }
 
-    /// A server that was skipped gives no rows, just like one on which none match. So it must have none at all.
-    pub(super) async fn check_was_read(&self, answered: &BTreeSet<u64>) -> Result<()> {
-        if !(self.is_routed && self.skips_servers) || self.servers.iter().all(|it| answered.contains(&it.id))
-        {
-            return Ok(());
+    /// A server that was skipped gives no rows, just like one on which none match. So each of those must `count` none.
+    pub(super) async fn check_was_read(&self, answered: &BTreeSet<u64>, count: Select) -> Result<()> {
+        let mut silent = self.servers.clone();
+        silent.retain(|it| self.is_routed && self.skips_servers && !answered.contains(&it.id));
+        if !silent.is_empty() {
+            let sql = self.sql_on(&silent, count);
+            self.read_words(&sql, 2, |words| {
+                silent.retain(|it| [it.id, 0] != words);
+                Ok(())
+            })
+            .await?;
         }
-        let stored = self.stored_rows().await?;
-        let Some(server) =
-            self.servers.iter().find(|it| !answered.contains(&it.id) && stored.get(&it.id) != Some(&0))
-        else {
-            return Ok(());
-        };
-        Err(Unknown(format!(
-            "{} gave no rows of {}, and may have been skipped. Compare its shard with --local",
-            server.address,
-            self.table.shown()
-        )))
+        silent.first().map_or(Ok(()), |server| {
+            Err(Unknown(format!("{} did not answer a read of {}", server.address, self.table.shown())))
+        })
     }
 
     async fn stored_rows(&self) -> Result<BTreeMap<u64, u64>> {
         #[derive(Deserialize)]
         struct Stored {
-            rows: u64,
+            count: u64,
         }
-        let database = literal(&self.table.name.database);
-        let select = format!(
-            "SELECT ifNull(total_rows, 0) AS rows FROM system.tables WHERE database = {database} AND name IN ({})",
+        // `total_rows` needs no grant, but also counts the patches of lightweight updates.
+        let of_parts = format!(
+            "SELECT sum(rows) AS count FROM system.parts WHERE {} AND {IS_NO_PATCH}",
+            self.is_own_part()
+        );
+        let of_tables = format!(
+            "SELECT ifNull(sum(total_rows), 0) AS count FROM system.tables WHERE database = {} AND name IN ({})",
+            literal(&self.table.name.database),
             self.names()
         );
-        Ok(self
-            .ask::<Stored>(&select)
-            .await?
-            .into_iter()
-            .map(|(id, rows)| (id, rows.iter().map(|it| it.rows).sum()))
-            .collect())
+        let answers = self.ask::<Stored>(&of_parts).or_else(|_| self.ask(&of_tables)).await?;
+        Ok(answers.into_iter().filter_map(|(id, rows)| Some((id, rows.first()?.count))).collect())
     }
 
     /// Gives none if the table has no parts, or if the login may not list them.
@@ -186,7 +186,7 @@ impl Side<'_> {
         width: usize,
         take: impl FnMut(&[u64]) -> std::io::Result<()>,
     ) -> Result<()> {
-        self.read_words(&self.sql(select), width, take).await
+        self.read_words(&self.sql_on(&self.servers, select), width, take).await
     }
 
     pub(super) async fn rows<T: DeserializeOwned>(
@@ -204,7 +204,7 @@ impl Side<'_> {
             rest.drain(..whole);
             Ok(())
         };
-        self.download(&format!("{} FORMAT JSONEachRow", self.sql(select)), lines).await?;
+        self.download(&format!("{} FORMAT JSONEachRow", self.sql_on(&self.servers, select)), lines).await?;
         self.check_is_whole(&rest)
     }
 
@@ -242,6 +242,8 @@ impl Side<'_> {
         );
         let settings = [
             ("query_id", id.as_str()),
+            // A read that a proxy has cut may still run when it is sent again.
+            ("replace_running_query", "1"),
             ("max_query_size", &size),
             // An error then comes in place of the answer, and not in its middle.
             ("wait_end_of_query", "1"),
@@ -254,9 +256,9 @@ impl Side<'_> {
         self.cluster.session.download(sql, &settings, take).await.map_err(failed)
     }
 
-    fn sql(&self, select: Select) -> String {
+    fn sql_on(&self, servers: &[Server], select: Select) -> String {
         let Select { with, columns, is_final, mut conditions, group_by } = select;
-        let ids = Vec::from_iter(self.servers.iter().map(|it| it.id));
+        let ids = Vec::from_iter(servers.iter().map(|it| it.id));
         if self.is_routed {
             conditions.insert(0, format!("has(CAST({ids:?}, 'Array(UInt64)'), {SERVER})"));
         } else if self.table.storage != Storage::Elsewhere {

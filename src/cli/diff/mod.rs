@@ -112,7 +112,10 @@ impl Source {
             password_variable: "CLICKHOUSE_FROM_PASSWORD",
             prefix: "--from-",
         };
-        Some(login.session())
+        let within = |(Stop::Refused(why) | Stop::Unknown(why))| {
+            Stop::Refused(format!("the login for --from-url: {why}"))
+        };
+        Some(login.session().map_err(within))
     }
 }
 

@@ -8,9 +8,16 @@ use std::collections::BTreeMap;
 const VALUE_BYTES_MAX: usize = 48;
 /// A row that only one side has shows its key, and further columns up to this many.
 const COLUMNS_MAX: usize = 8;
+const CONTEXT_MAX: usize = 3;
 
 pub(super) fn report(report: &Report) -> String {
-    let mut blocks = Vec::from_iter(report.tables.iter().map(table));
+    // Among several tables, one that is simply equal gets one line.
+    let is_brief = |it: &&TableReport| {
+        report.tables.len() > 1 && it.verdict == Verdict::Equal && it.new_rows == 0 && remarks(it).is_empty()
+    };
+    let (brief, others): (Vec<_>, Vec<_>) = report.tables.iter().partition(is_brief);
+    let mut blocks = Vec::from_iter((!brief.is_empty()).then(|| equal(&brief)));
+    blocks.extend(others.into_iter().map(table));
     if !report.not_compared.is_empty() {
         let each = Vec::from_iter(
             report.not_compared.iter().map(|(name, engine)| format!("{} ({engine})", name_of(name))),
@@ -24,6 +31,20 @@ pub(super) fn report(report: &Report) -> String {
         blocks.push(format!("{equal} equal, {different} different, {unknown} could not tell.\n"));
     }
     blocks.join("\n")
+}
+
+fn equal(tables: &[&TableReport]) -> String {
+    let lines = tables.iter().map(|table| {
+        let servers = table.sides().map(|it| it.servers.join(", "));
+        let other =
+            if servers.left == servers.right { String::new() } else { format!(" and on {}", servers.right) };
+        [
+            table.right.table.clone(),
+            rows(table.right.rows.unwrap_or(0)),
+            format!("on {}{other}", servers.left),
+        ]
+    });
+    format!("Equal:\n{}", columns("  ", &Vec::from_iter(lines)))
 }
 
 /// A name comes from a server, and must not begin a line of its own.
@@ -92,8 +113,9 @@ fn counts(table: &TableReport) -> Option<String> {
 }
 
 fn remarks(table: &TableReport) -> Vec<String> {
+    let label = if table.verdict == Verdict::Different { "Could not tell" } else { "Cause" };
     let mut lines = Vec::from_iter(
-        table.could_not_tell.iter().map(|why| format!("Cause: {}.", why.trim_end_matches('.'))),
+        table.could_not_tell.iter().map(|why| format!("{label}: {}.", why.trim_end_matches('.'))),
     );
     let has_rows = counts(table).is_some();
     if table.verdict == Verdict::CouldNotTell {
@@ -157,20 +179,21 @@ fn row(table: &TableReport, row: &RowReport) -> [String; 2] {
         Vec::from_iter(table.key.iter().chain(table.columns.iter().filter(|it| !table.key.contains(it))));
     match (&row.left, &row.right) {
         (Some(left), Some(right)) => {
-            names.retain(|it| {
-                table.key.contains(it) || (table.key.is_empty() && !row.changed_columns.contains(it))
-            });
+            // Without a unique key, some unchanged columns say which row it is.
+            names.retain(|it| !row.changed_columns.contains(it));
+            let own = if table.key.is_empty() { names.len().min(CONTEXT_MAX) } else { table.key.len() };
+            let (key, others) = names.split_at(own.min(names.len()));
+            let context = match others.len().min(CONTEXT_MAX) {
+                count if count == 0 || table.key_is_unique || table.key.is_empty() => String::new(),
+                count => format!(" ({})", listed(&others[..count], left)),
+            };
             let each = row
                 .changed_columns
                 .iter()
                 .filter_map(|name| Some(format!("{name} {}", change(left.get(name)?, right.get(name)?))));
             [
                 format!("changed{times}"),
-                format!(
-                    "{}: {}",
-                    listed(&names[..names.len().min(COLUMNS_MAX)], left),
-                    Vec::from_iter(each).join(", ")
-                ),
+                format!("{}: {}{context}", listed(key, left), Vec::from_iter(each).join(", ")),
             ]
         }
         (left, right) => {
@@ -189,7 +212,7 @@ fn row(table: &TableReport, row: &RowReport) -> [String; 2] {
 /// Long values are shown from shortly before their first difference.
 fn change(left: &str, right: &str) -> String {
     if left == right {
-        return format!("{} has another type, or differs further on", printable(left, VALUE_BYTES_MAX));
+        return format!("{} differs further on", printable(left, VALUE_BYTES_MAX));
     }
     let same = left.chars().zip(right.chars()).take_while(|(a, b)| a == b).count();
     let skipped = if left.len().max(right.len()) > VALUE_BYTES_MAX {

@@ -1,8 +1,9 @@
 //! The condition of `--where`, and the partitions that it lets a read leave out.
 
-use super::table::Table;
+use super::table::{Column, Table};
 use super::text::{has_outer, rewritten, split};
-use publication_protocol::sql::lexer::bracketed;
+use publication_protocol::sql::data_type::{Kind, Type};
+use publication_protocol::sql::lexer::{bracketed, outer_parts, unquoted};
 
 /// Two times with the same result of one of these functions are on the same day.
 const DAY_OR_LESS: [&str; 5] = ["toStartOfMinute", "toStartOfHour", "toStartOfDay", "toDate", "toYYYYMMDD"];
@@ -25,12 +26,15 @@ pub(crate) struct Filter(String);
 
 impl Filter {
     pub(crate) fn parse(text: &str) -> Result<Self, &'static str> {
-        let is_more = has_outer(text, &[",", ";", "SELECT", "AS", "SETTINGS", "UNION"]);
-        let is_empty = publication_protocol::sql::lexer::outer_parts(text).is_empty();
+        let is_more = has_outer(text, &[",", ";", "SELECT", "SETTINGS", "UNION"]);
+        let is_empty = outer_parts(text).is_empty();
         if is_more || is_empty || bracketed(text).is_none() {
             return Err(
                 "it is not one SQL expression. Write a condition such as \"day >= '2026-01-01'\", without WHERE",
             );
+        }
+        if changes_rows(text, 0) {
+            return Err("an alias or arrayJoin would change the rows that are compared. Leave it out");
         }
         Ok(Self(text.to_owned()))
     }
@@ -48,11 +52,19 @@ impl Filter {
     pub(super) fn conditions(&self, table: &Table, local: &str) -> Vec<String> {
         let mut conditions = vec![format!("identity{}", in_brackets(&self.0))];
         let of_partitions = table.columns_in(&table.partition_key);
-        let pruning = self.conjuncts().into_iter().filter(|conjunct| {
-            let read = table.columns_in(&[(*conjunct).to_owned()]);
-            !read.is_empty() && read.iter().all(|it| of_partitions.contains(it))
+        let pruning = self.conjuncts().into_iter().filter_map(|conjunct| {
+            let read = table.columns_in(&[conjunct.to_owned()]);
+            // The index misjudges some conditions, such as NOT match(…). Those are evaluated on the partition key's columns instead.
+            let is_time =
+                |it: &&Column| matches!(Type::parse(&it.data_type).kind(), Kind::Date | Kind::DateTime);
+            let is_range = read.iter().all(is_time)
+                && has_outer(conjunct, &["<", ">", "=", "BETWEEN", "IN"])
+                && !["!", "%", "/"].iter().any(|symbol| conjunct.contains(symbol))
+                && !has_outer(conjunct, &["NOT", "OR", "CASE", "?"]);
+            let is_usable = !read.is_empty() && read.iter().all(|it| of_partitions.contains(it));
+            is_usable.then(|| format!("{}{}", if is_range { "" } else { "identity" }, in_brackets(conjunct)))
         });
-        let pruning = Vec::from_iter(pruning.map(in_brackets)).join(" AND ");
+        let pruning = Vec::from_iter(pruning).join(" AND ");
         // Partitions are left out before FINAL. A row's newer version or its tombstone must not be in one of them.
         if !pruning.is_empty() && (!table.is_final() || keeps_keys_together(table)) {
             conditions.push(format!(
@@ -73,6 +85,21 @@ impl Filter {
             word.eq_ignore_ascii_case("AND") && !std::mem::take(&mut is_in_between)
         })
     }
+}
+
+/// Whether the text has an alias, which would replace a column in the whole query, or repeats rows. A subquery may do both.
+/// The bracket of a CAST has one `AS` of its own.
+fn changes_rows(text: &str, own_as: usize) -> bool {
+    let parts = Vec::from_iter(outer_parts(text).into_iter().map(|it| &text[it]));
+    let is = |at: usize, word: &str| parts.get(at).is_some_and(|it| unquoted(it).eq_ignore_ascii_case(word));
+    let in_bracket = |at: usize| {
+        let inside = parts[at].strip_prefix(['(', '[']).and_then(|it| it.strip_suffix([')', ']']));
+        inside.is_some_and(|inside| changes_rows(inside, usize::from(at > 0 && is(at - 1, "CAST"))))
+    };
+    let aliases = (0..parts.len()).filter(|at| is(*at, "AS")).count();
+    !is(0, "SELECT")
+        && !is(0, "WITH")
+        && (aliases > own_as || (0..parts.len()).any(|at| is(at, "arrayJoin") || in_bracket(at)))
 }
 
 /// A final comment ends with its line.
@@ -103,7 +130,7 @@ mod tests {
 
     #[test]
     fn only_one_expression_is_a_filter() {
-        for good in ["a", "a IN (SELECT 1)", "a = ') --' -- why", "CAST(a AS UInt8) = 1"] {
+        for good in ["a", "a IN (SELECT 1 AS b)", "a = ') --' -- why", "CAST(a AS UInt8) = 1"] {
             assert!(Filter::parse(good).is_ok(), "{good}");
         }
         for bad in [
@@ -115,6 +142,9 @@ mod tests {
             "'a",
             "a; DROP TABLE t",
             "SELECT 1",
+            "f(1 AS a)",
+            "CAST(1 AS a AS UInt8)",
+            "arrayJoin(a)",
             "a SETTINGS limit = 1",
         ] {
             assert!(Filter::parse(bad).is_err(), "{bad}");
@@ -131,6 +161,7 @@ mod tests {
         let between = "at BETWEEN 1 AND 2 AND id = 3";
         assert_eq!(pruned("MergeTree", "id", between).as_deref(), Some("(at BETWEEN 1 AND 2 ))"));
         assert_eq!(pruned("MergeTree", "id", "at > 1 AND id = 3 OR id = 4"), None);
+        assert_eq!(pruned("MergeTree", "id", "NOT at > 1").as_deref(), Some("identity(NOT at > 1))"));
         assert_eq!(pruned("ReplacingMergeTree", "id", between), None);
         assert_eq!(pruned("ReplacingMergeTree", "id, toYear(at)", between), None);
         for key in ["id, at", "toDate(at), id", "toYYYYMM(at)"] {

@@ -7,6 +7,7 @@ use super::text::rewritten;
 use super::values::{Types, argument, shown};
 use publication_protocol::sql::data_type::{Kind, Type};
 use publication_protocol::sql::quoting::{identifier, literal};
+use std::collections::BTreeSet;
 
 /// The results of these aggregate functions do not depend on the order of merges. The names are in lower case.
 const UNORDERED: [&str; 13] = [
@@ -74,6 +75,8 @@ pub(in crate::diff) struct Plan<'a> {
     pub tables: Pair<&'a Table>,
     pub columns: Vec<Compared>,
     pub only_on: Pair<Vec<String>>,
+    /// The login may not read these columns on some side.
+    pub hidden: Vec<String>,
     /// These are the names of the columns by which rows are paired. They are all exact.
     pub key: Vec<String>,
     pub(super) filter: Option<Filter>,
@@ -87,7 +90,12 @@ impl<'a> Plan<'a> {
         options: &Options,
         now_seconds: u64,
     ) -> Result<Self, String> {
-        let is_wanted = |column: &&Column| !options.ignored_columns.contains(&column.name);
+        let mut hidden = Vec::from_iter(BTreeSet::from_iter(
+            tables.both().iter().flat_map(|it| it.hidden_columns.clone()),
+        ));
+        hidden.retain(|name| !options.ignored_columns.contains(name));
+        let is_wanted =
+            |it: &&Column| !options.ignored_columns.contains(&it.name) && !hidden.contains(&it.name);
         let only_on = tables.zip(tables.swapped()).map(|(own, other)| {
             let own = own
                 .columns
@@ -104,12 +112,13 @@ impl<'a> Plan<'a> {
             tables,
             columns: common.collect(),
             only_on,
+            hidden,
             key: options.key.clone(),
             filter: options.filter.as_ref().map(|it| it.at(now_seconds)),
             time_column: None,
         };
         if plan.columns.is_empty() && plan.only_on.both().iter().all(|it| it.is_empty()) {
-            return Err("--ignore-column leaves no column to compare".to_owned());
+            return Err("no column is left to compare".to_owned());
         }
         if let Some(name) = plan.key.iter().find(|name| !plan.is_exact(name)) {
             return Err(format!(
@@ -201,8 +210,7 @@ impl Compared {
             way => way,
         };
         let values = columns.zip(types).zip(types.zip(tables).swapped()).map(|((column, own), (other, other_table))| {
-            let name = identifier(&column.name);
-            let plain = if column.is_state() { format!("finalizeAggregation({name})") } else { name };
+            let plain = column.compared(&identifier(&column.name));
             let hashed = match way {
                 // A finite number is compared apart from the hash.
                 Way::Rounded(_) => {

@@ -60,6 +60,11 @@ impl<'a> Queries<'a> {
         Select { columns, group_by: Some("__bucket"), ..self.selected() }
     }
 
+    /// Gives each server that is reached, with its number of the rows that the first read selects.
+    pub(in crate::diff) fn count(self) -> Select {
+        Select { columns: vec![SERVER.to_owned(), "count()".to_owned()], ..self.selected() }
+    }
+
     /// The second read gives the words of a `buckets::Hashed` for each row of these buckets.
     pub(in crate::diff) fn hashes(self, buckets: &[u16]) -> Select {
         let floats = self.floats().unwrap_or_else(|| "toFloat64(0)".to_owned());

@@ -114,6 +114,15 @@ impl Column {
         Type::parse(&self.data_type).name == "AggregateFunction"
     }
 
+    /// Gives what is compared of a value of this column. That is the result of an aggregate state, or the members of a bitmap.
+    pub(in crate::diff) fn compared(&self, value: &str) -> String {
+        match Type::parse(&self.data_type).arguments.first().map(String::as_str) {
+            _ if !self.is_state() => value.to_owned(),
+            Some("groupBitmap") => format!("arraySort(bitmapToArray({value}))"),
+            _ => format!("finalizeAggregation({value})"),
+        }
+    }
+
     pub(super) fn is_stored(&self) -> bool {
         self.is_readable() && self.default_kind != "ALIAS"
     }
@@ -145,6 +154,8 @@ pub(in crate::diff) struct Table {
     /// It is a plain MergeTree, whose rows no merge changes.
     pub is_plain: bool,
     pub columns: Vec<Column>,
+    /// The login may not read these further columns.
+    pub hidden_columns: Vec<String>,
     pub(super) sorting_key: Vec<String>,
     pub(super) partition_key: Vec<String>,
     pub(super) expiry: Vec<Expiry>,
@@ -165,13 +176,14 @@ impl Table {
         let declared = from_first_bracket(&listed.create_table_query).and_then(split_arguments);
         let (declared, _) =
             declared.ok_or("the server hides its definition. Grant SELECT on the whole table")?;
+        let mut hidden_columns = Vec::new();
         for element in declared.iter().filter(|it| it.starts_with('`')) {
             let own =
                 outer_parts(element).first().map(|it| unquoted(&element[it.clone()])).unwrap_or_default();
-            let hidden =
-                || format!("your login may not read its column {own}. Grant SELECT on the whole table");
-            let column = columns.iter_mut().find(|it| it.name == own).ok_or_else(hidden)?;
-            column.depends_on_time = has_outer(element, &["TTL"]);
+            match columns.iter_mut().find(|it| it.name == own) {
+                Some(column) => column.depends_on_time = has_outer(element, &["TTL"]),
+                None => hidden_columns.push(own),
+            }
         }
         columns.sort_by_key(|it| it.position);
         let engine = Engine::parse(&listed.engine_full);
@@ -201,6 +213,7 @@ impl Table {
             merging,
             is_plain: family == "MergeTree",
             columns,
+            hidden_columns,
             sorting_key: elements(&listed.sorting_key),
             partition_key: elements(&listed.partition_key),
             expiry: if unsteady.is_some() { Vec::new() } else { deleting(ttl) },

@@ -53,11 +53,14 @@ pub(super) fn argument(value: &str, types: Types<'_>) -> String {
     }
 }
 
-/// Gives a value's text for people, with quotes and escapes as in SQL.
+/// Gives a value's text for people, with quotes and escapes as in SQL. A value that has types of its own is followed by them.
 pub(super) fn shown(value: &str, data_type: &str) -> String {
     let text = format!("substring(toString(tuple({value})), 2, -1)");
     match parsed(data_type) {
         own if has_own_types(&own) => format!("concat({text}, '::', {})", type_of(value, &own)),
+        own if own.name == "JSON" => {
+            format!("concat({text}, '::', toString(JSONAllPathsWithTypes(assumeNotNull({value}))))")
+        }
         _ => text,
     }
 }
@@ -99,7 +102,7 @@ fn common_form(value: &str, own: &Type, other: &Type, types: Types<'_>) -> Strin
     } else if both(&is_time) && !both(&|it| it.kind() == Kind::Date) {
         // A day begins at midnight in the zone of the time with which it is compared.
         let zone = other.zone().cloned().unwrap_or_else(|| literal(types.other_zone));
-        format!("toDateTime64({value}, {}, {zone})", own.scale().max(other.scale()).unwrap_or(0))
+        format!("toDecimal128(toDateTime64({value}, {}, {zone}), 9)", own.scale().unwrap_or(0))
     } else if both(&|it| it.name == "Map") {
         map(value, own, other, types)
     } else if both(&|it| matches!(it.name.as_str(), "Array" | "Nested")) {
