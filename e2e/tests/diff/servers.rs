@@ -1,0 +1,104 @@
+//! The servers that the cases run on.
+
+use crate::in_process;
+use publication_e2e::cluster::{ClickHouseCluster, Client, ClusterSpec, External, Lane, Member};
+use publication_e2e::leash::Leashed;
+use publication_e2e::workdir::WorkDir;
+use publication_e2e::zookeeper::ZooKeeper;
+use publication_e2e::{Error, Result, ports};
+
+/// What the variables select for the shared server.
+pub enum Choice {
+    Own(Lane),
+    InProcess,
+    External(External),
+}
+
+impl Choice {
+    pub fn from_env() -> Result<Self> {
+        if let Some(external) = External::from_env()? {
+            return Ok(Self::External(external));
+        }
+        let variable = |name| std::env::var(name).unwrap_or_default();
+        match variable("E2E_LINE").as_str() {
+            _ if !variable("E2E_ENGINE").is_empty() => Ok(Self::InProcess),
+            "" | "25.8" => Ok(Self::Own(Lane::V25_8)),
+            "24.8" => Ok(Self::Own(Lane::V24_8)),
+            other => Err(Error::other("E2E_LINE", format!("expected 25.8 or 24.8, found {other}"))),
+        }
+    }
+
+    pub fn name(&self) -> &str {
+        match self {
+            Self::Own(lane) => lane.name(),
+            Self::InProcess if in_process::is_lts() => "26.3",
+            Self::InProcess => "26.12",
+            Self::External(external) => &external.engine,
+        }
+    }
+
+    pub async fn start(&self) -> Result<Servers> {
+        match self {
+            Self::Own(lane) => Servers::alone(*lane, "UTC").await,
+            Self::InProcess => Servers::in_process().await,
+            Self::External(external) => Ok(Servers::of(ClickHouseCluster::external(external), work()?)),
+        }
+    }
+}
+
+/// The fields are dropped from the top, so the directory goes last.
+pub struct Servers {
+    pub cluster: ClickHouseCluster,
+    _engines: Vec<Leashed>,
+    _zookeeper: Option<ZooKeeper>,
+    pub work: WorkDir,
+}
+
+impl Servers {
+    fn of(cluster: ClickHouseCluster, work: WorkDir) -> Self {
+        Self { cluster, _engines: Vec::new(), _zookeeper: None, work }
+    }
+
+    /// One server that knows no Keeper and no cluster.
+    pub async fn alone(lane: Lane, time_zone: &str) -> Result<Self> {
+        let work = work()?;
+        let unused = ports::loopback(ports::free()?).to_string();
+        let mut spec = ClusterSpec::new(1, unused, work.path())?;
+        spec.publisher = false;
+        spec.keeper_map_prefix.clear();
+        let settings = format!(
+            r#"<clickhouse>
+                <zookeeper remove="1"/><distributed_ddl remove="1"/><remote_servers remove="1"/><macros remove="1"/>
+                <timezone>{time_zone}</timezone>
+            </clickhouse>"#
+        );
+        spec.members[0].add_file("config.d/without_keeper.xml", &settings)?;
+        Ok(Self::of(ClickHouseCluster::start_spec(spec, lane).await?, work))
+    }
+
+    /// `shards` has the number of replicas of each shard.
+    pub async fn sharded(lane: Lane, shards: &[usize]) -> Result<Self> {
+        let work = work()?;
+        let zookeeper = ZooKeeper::start(&work.subdir("zookeeper")?).await?;
+        let mut spec = ClusterSpec::sharded(shards, zookeeper.address(), work.path())?;
+        spec.publisher = false;
+        let cluster = ClickHouseCluster::start_spec(spec, lane).await?;
+        Ok(Self { cluster, _engines: Vec::new(), _zookeeper: Some(zookeeper), work })
+    }
+
+    async fn in_process() -> Result<Self> {
+        let work = work()?;
+        let zookeeper = ZooKeeper::start(&work.subdir("zookeeper")?).await?;
+        let (engines, external) = in_process::start_external(&zookeeper.address(), work.path(), 1).await;
+        let cluster = ClickHouseCluster::external(&external);
+        Ok(Self { cluster, _engines: engines, _zookeeper: Some(zookeeper), work })
+    }
+
+    pub fn clients(&self) -> Vec<Client> {
+        self.cluster.members.iter().map(Member::client).collect()
+    }
+}
+
+fn work() -> Result<WorkDir> {
+    WorkDir::new("diff")
+}
