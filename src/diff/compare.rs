@@ -165,7 +165,7 @@ impl Comparison<'_> {
             && zones.iter().any(|it| *it != zones[0])
         {
             let example = "toDateTime('2026-01-01 00:00:00', 'UTC')";
-            self.report.notes.push(format!("The servers differ in their time zone, so --where may select other rows on each. Name the zone, as in {example}."));
+            self.report.notes.push(format!("The servers differ in their time zone. Give each function in --where that makes a time its zone, as in {example}."));
         }
     }
 

@@ -36,7 +36,7 @@ use std::collections::BTreeSet;
 pub(crate) struct Unknown(pub String);
 
 impl Unknown {
-    fn within(self, step: &str) -> Self {
+    pub(crate) fn within(self, step: &str) -> Self {
         Self(format!("{step}: {}", self.0))
     }
 }

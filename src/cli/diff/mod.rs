@@ -11,6 +11,7 @@ use super::publish::{Connection, Line, Login, draw};
 use crate::diff::{self, Filter, Options, Pair, Reach, Report, Site, Subject, Unknown, Verdict};
 use crate::loader::Session;
 use clap::ValueHint;
+use futures::future::OptionFuture;
 use publication_protocol::types::text::printable;
 use std::cell::RefCell;
 use std::convert::Infallible;
@@ -172,13 +173,11 @@ async fn compare(
         cluster_option,
     };
     let own = Site::connect(own, reach(&args.connection.clickhouse_cluster, "--clickhouse-cluster")).await?;
-    let other = match other {
-        Some(session) => Some(
-            Site::connect(session, reach(&args.from.from_clickhouse_cluster, "--from-clickhouse-cluster"))
-                .await?,
-        ),
-        None => None,
-    };
+    let other = other.map(|session| {
+        Site::connect(session, reach(&args.from.from_clickhouse_cluster, "--from-clickhouse-cluster"))
+    });
+    let other =
+        OptionFuture::from(other).await.transpose().map_err(|unknown| unknown.within("--from-url"))?;
     let by_default = if args.output == Format::Table { SHOWN_BY_DEFAULT } else { 0 };
     let options = Options {
         filter: args.filter.clone(),

@@ -1,9 +1,11 @@
 //! The condition of `--where`, and the partitions that it lets a read leave out.
 
+use super::Pair;
 use super::table::{Column, Table};
 use super::text::{has_outer, rewritten, split};
 use publication_protocol::sql::data_type::{Kind, Type};
 use publication_protocol::sql::lexer::{bracketed, outer_parts, unquoted};
+use publication_protocol::sql::quoting::literal;
 
 /// Two times with the same result of one of these functions are on the same day.
 const DAY_OR_LESS: [&str; 5] = ["toStartOfMinute", "toStartOfHour", "toStartOfDay", "toDate", "toYYYYMMDD"];
@@ -39,11 +41,11 @@ impl Filter {
         Ok(Self(text.to_owned()))
     }
 
-    /// Gives `now()` one value, so that every read of both sides selects the same rows.
-    pub(super) fn at(&self, now_seconds: u64) -> Self {
-        Self(rewritten(&self.0, &mut |name, bracket| {
+    /// Gives `now()` one value, and each time the zone of the right side, so that every read of both sides selects the same rows.
+    pub(super) fn for_both(&self, tables: Pair<&Table>, now_seconds: u64) -> Self {
+        Self(rewritten(&tables.right.in_own_zones(&self.0, tables.left), &mut |name, bracket| {
             (name.eq_ignore_ascii_case("now") && bracket == Some("()"))
-                .then(|| format!("toDateTime({now_seconds})"))
+                .then(|| format!("toDateTime({now_seconds}, {})", literal(&tables.right.zone)))
         }))
     }
 
@@ -59,7 +61,7 @@ impl Filter {
                 |it: &&Column| matches!(Type::parse(&it.data_type).kind(), Kind::Date | Kind::DateTime);
             let is_range = read.iter().all(is_time)
                 && has_outer(conjunct, &["<", ">", "=", "BETWEEN", "IN"])
-                && !["!", "%", "/"].iter().any(|symbol| conjunct.contains(symbol))
+                && !has_outer(conjunct, &["!", "%", "/"])
                 && !has_outer(conjunct, &["NOT", "OR", "CASE", "?"]);
             let is_usable = !read.is_empty() && read.iter().all(|it| of_partitions.contains(it));
             is_usable.then(|| format!("{}{}", if is_range { "" } else { "identity" }, in_brackets(conjunct)))

@@ -3,7 +3,7 @@
 use super::Pair;
 use super::filter::Filter;
 use super::table::{Column, Merging, Table};
-use super::text::rewritten;
+use super::text::reads;
 use super::values::{Types, argument, shown};
 use publication_protocol::sql::data_type::{Kind, Type};
 use publication_protocol::sql::quoting::{identifier, literal};
@@ -114,7 +114,7 @@ impl<'a> Plan<'a> {
             only_on,
             hidden,
             key: options.key.clone(),
-            filter: options.filter.as_ref().map(|it| it.at(now_seconds)),
+            filter: options.filter.as_ref().map(|it| it.for_both(tables, now_seconds)),
             time_column: None,
         };
         if plan.columns.is_empty() && plan.only_on.both().iter().all(|it| it.is_empty()) {
@@ -142,7 +142,7 @@ impl<'a> Plan<'a> {
         let names = self.tables.map(|table| {
             let mut names =
                 Vec::from_iter(table.columns_in(&table.sorting_key).iter().map(|it| it.name.clone()));
-            names.sort_by_key(|name| table.sorting_key.iter().position(|it| super::text::reads(it, name)));
+            names.sort_by_key(|name| table.sorting_key.iter().position(|it| reads(it, name)));
             names
         });
         let is_shared =
@@ -268,21 +268,11 @@ fn base_name(function: &str) -> String {
 /// A rule is left out if the other table lacks one of its columns. The rows that it deletes then count as a difference.
 fn expired_in(table: &Table, other: &Table, at_seconds: u64) -> Option<String> {
     let server_zone = literal(&table.zone);
-    // The other server would find the borders of days in its own zone.
-    let in_own_zone = |expression: &str| {
-        rewritten(expression, &mut |name, bracket| {
-            let data_type = Type::parse(&table.column(name).filter(|_| bracket.is_none())?.data_type);
-            let is_time_there =
-                other.column(name).is_some_and(|it| Type::parse(&it.data_type).kind() == Kind::DateTime);
-            let zone = data_type.zone().unwrap_or(&server_zone);
-            (data_type.kind() == Kind::DateTime && is_time_there)
-                .then(|| format!("toTimeZone({}, {zone})", identifier(name)))
-        })
-    };
     let rules = table.expiry.iter().filter_map(|rule| {
         let both = [rule.at.clone(), rule.condition.clone().unwrap_or_else(|| "1".to_owned())];
         let is_known = table.columns_in(&both).iter().all(|it| other.column(&it.name).is_some());
-        let [at, condition] = both.map(|it| in_own_zone(&it));
+        // The other server would find the borders of days in its own zone.
+        let [at, condition] = both.map(|it| table.in_own_zones(&it, other));
         // A deadline of 0 means never.
         is_known.then(|| format!("ifNull(toInt64(toDateTime64({at}, 0, {server_zone})) BETWEEN 1 AND {at_seconds} AND toInt64({at}) != 0 AND ({condition}), 0)"))
     });

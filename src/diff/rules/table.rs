@@ -1,10 +1,11 @@
 //! What a comparison needs to know of one table: how its engine merges rows, its keys, its columns and its TTLs.
 
-use super::text::{changes_by_itself, elements, has_outer, reads, split};
-use publication_protocol::sql::data_type::Type;
+use super::text::{changes_by_itself, elements, has_outer, reads, rewritten, split};
+use publication_protocol::sql::data_type::{Kind, Type};
 use publication_protocol::sql::engine::Engine;
 use publication_protocol::sql::lexer::{from_first_bracket, outer_parts, split_arguments, unquoted};
 use publication_protocol::sql::parse::TableName;
+use publication_protocol::sql::quoting::{identifier, literal};
 use serde::Deserialize;
 
 /// A SELECT takes the messages out of a table with one of these engines.
@@ -242,6 +243,20 @@ impl Table {
     /// Whether the column itself, and not only a function of it, is an element of the sorting key.
     pub(super) fn is_sorted_by(&self, column: &Column) -> bool {
         self.sorting_key.iter().any(|it| unquoted(it) == column.name && outer_parts(it).len() == 1)
+    }
+
+    /// Gives an expression over this table's columns in which the other table's times have the zones that they have here.
+    pub(super) fn in_own_zones(&self, expression: &str, other: &Self) -> String {
+        rewritten(expression, &mut |name, bracket| {
+            let [own, other] = [self, other].map(|table| {
+                let data_type = Type::parse(&table.column(name).filter(|_| bracket.is_none())?.data_type);
+                (data_type.kind() == Kind::DateTime)
+                    .then(|| data_type.zone().cloned().unwrap_or_else(|| literal(&table.zone)))
+            });
+            own.zip(other)
+                .filter(|(own, other)| own != other)
+                .map(|(own, _)| format!("toTimeZone({}, {own})", identifier(name)))
+        })
     }
 
     /// Whether one query can read both, and treat their rows alike.
