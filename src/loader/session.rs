@@ -270,7 +270,7 @@ impl Session {
         Err(error(exception.message))
     }
 
-    /// A read, which may take any time, and whose answer may have any size. It has only these settings.
+    /// A read, which may take any time, and whose answer may have any size. It has only these settings, and those for plain answers.
     /// If a proxy cuts it for being idle, it is sent once more.
     pub(crate) async fn download(
         &self,
@@ -278,7 +278,8 @@ impl Session {
         settings: &[(&str, &str)],
         mut take: impl FnMut(&[u8]) -> std::io::Result<()>,
     ) -> Result<()> {
-        let begin = || self.kept_busy(settings, async |settings| self.request(text(sql), settings).await);
+        let settings = [settings, self.pins.get().copied().unwrap_or_default()].concat();
+        let begin = || self.kept_busy(&settings, async |settings| self.request(text(sql), settings).await);
         let had_heartbeat = self.was_cut();
         let mut answer = begin().await;
         if answer.is_err() && self.was_cut() && !had_heartbeat {

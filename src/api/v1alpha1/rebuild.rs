@@ -229,7 +229,7 @@ pub(crate) enum Cutover {
 /// would not fit the new columns. `LostHistory`: a backfill drops keys or lowers totals, `where` leaves rows behind, or `definition` has a new or shorter TTL. `MixedReads`: while the shards of a rebalance
 /// switch, a query can count moved rows twice or not at all. `OtherBatches`: a view's totals depend on how rows are split into inserts, and a
 /// backfill splits them differently. `UncheckedKeys`: the rows that arrive after the main copy merge by the new keys without a scan, as those after the switch do.
-/// `RepeatedRows`: with `replicate`, a row that several copies have counts once for each.
+/// `RepeatedRows`: with `replicate`, a row that several copies have counts once for each, or comes back although one has deleted it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub(crate) enum RebuildRisk {
     LostInserts,
