@@ -161,6 +161,7 @@ fn files_of_diff_import_only_earlier_ones() {
 #[test]
 fn clickhouse_folders_import_only_earlier_ones() {
     let order = [
+        "value_types",
         "conversion",
         "sql",
         "rows",

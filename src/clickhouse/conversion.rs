@@ -1,8 +1,9 @@
 //! What an INSERT does to a value whose type is not that of its column. ClickHouse wraps, clamps or blanks such a value
 //! without an error, so the load tests each one itself.
 
-use publication_protocol::sql::data_type::{Kind, Type, named};
-use publication_protocol::sql::lexer::unquoted;
+use super::value_types::{inner_types, loses_nested_types, typed_paths};
+use publication_protocol::observation::rebuild::Both;
+use publication_protocol::sql::data_type::{Kind, Type};
 use publication_protocol::sql::quoting::{identifier, literal};
 
 /// How the values of one column are converted.
@@ -67,14 +68,20 @@ impl Conversion {
     }
 }
 
-/// A JSON path with a type of its own rounds or wraps its value, so each must print as it did.
+/// A JSON path with a type of its own rounds or wraps its value, so each must print as it did. All other paths must keep the
+/// types of their values.
 fn changes_of_paths(value: &str, from: &Type, to: &Type) -> Vec<String> {
     let old = if from.name == "JSON" { value.to_owned() } else { format!("CAST({value}, 'JSON')") };
-    let new = format!("CAST({value}, {})", literal(&to.text));
+    let new = format!("CAST(assumeNotNull({value}), {})", literal(&to.text));
     let at = |json: &str, path: &str| format!("getSubcolumn({json}, {})", literal(path));
     // Whether a number or a time has quotes, or a fraction of zeros, depends only on its type.
     let text = |value: &str| format!(r#"replaceRegexpAll(toJSONString({value}), '"|[.]0+\\b', '')"#);
     let mut changes = Vec::new();
+    if let Some(types) = inner_types(Both { old: value, new: &new }, Both { old: &from.text, new: &to.text })
+    {
+        changes.push(format!("isNotNull({value}) AND {} != {}", types.old, types.new));
+        changes.push(loses_nested_types(value, from));
+    }
     for (path, data_type) in typed_paths(to).filter(|it| !typed_paths(from).any(|own| own == *it)) {
         let (was, is) = (at(&old, &path), text(&at(&new, &path)));
         changes.push(format!("ifNull(isNotNull({was}) AND {} != {is}, 0)", text(&was)));
@@ -86,17 +93,6 @@ fn changes_of_paths(value: &str, from: &Type, to: &Type) -> Vec<String> {
         }
     }
     changes
-}
-
-/// The paths of a JSON type that have a type, without its settings and the paths that it skips.
-fn typed_paths(json: &Type) -> impl Iterator<Item = (String, &str)> {
-    let arguments = json.arguments.iter().filter(|_| json.name == "JSON");
-    arguments.filter_map(|argument| match named(argument) {
-        (Some(path), data_type) if path != "SKIP" && !data_type.starts_with('=') => {
-            Some((unquoted(path), data_type))
-        }
-        _ => None,
-    })
 }
 
 fn changes(old: &str, from: &Type, to: &Type) -> Vec<String> {

@@ -20,6 +20,7 @@ pub mod sql;
 mod stack;
 #[doc(hidden)]
 pub mod transport;
+mod value_types;
 pub(crate) mod workload;
 
 pub use crate::released::clickhouse::*;

@@ -223,13 +223,23 @@ impl Stage {
         self.restart_servers(settings).await
     }
 
+    /// The same for one server.
+    pub async fn restart_server_with(&mut self, member: usize, settings: &str) -> Result<()> {
+        self.servers_changed = true;
+        self.restart_server(member, settings).await
+    }
+
     async fn restart_servers(&mut self, settings: &str) -> Result<()> {
         for member in 0..self.env.cluster.members.len() {
-            self.env.cluster.member(member)?.configure(settings).await?;
-            self.env.kill_member(member).await?;
-            self.env.restart_member(member).await?;
+            self.restart_server(member, settings).await?;
         }
         Ok(())
+    }
+
+    async fn restart_server(&mut self, member: usize, settings: &str) -> Result<()> {
+        self.env.cluster.member(member)?.configure(settings).await?;
+        self.env.kill_member(member).await?;
+        self.env.restart_member(member).await
     }
 
     /// The operator has examined the PublicationCluster as it is now.

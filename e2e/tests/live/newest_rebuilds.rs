@@ -320,6 +320,26 @@ async fn a_column_without_a_time_zone_does_not_get_that_of_its_source() {
     assert_same(&bed, "SELECT toUnixTimestamp(at) FROM shop.events", hours).await;
 }
 
+/// The engine of 26.3 keeps the first value of a Bool, and later ones add the values up.
+// proves: Y-15
+#[tokio::test(flavor = "multi_thread")]
+async fn a_bool_of_a_summing_table_stays_what_merges_make_of_it() {
+    let bed = Bed::start("bools", &[]).await;
+    let rows = "SELECT number AS id, number % 7 AS site";
+    bed.run_all(&[
+        "CREATE TABLE shop.totals (id UInt64, site UInt8, seen Bool, hits UInt64) ENGINE = SummingMergeTree ORDER BY (id, site) \
+         SETTINGS max_bytes_to_merge_at_max_space_in_pool = 1",
+        &format!("INSERT INTO shop.totals {rows}, id % 2, 1 FROM numbers(1000)"),
+        &format!("INSERT INTO shop.totals {rows}, id % 2 = 0, 1 FROM numbers(1000)"),
+    ])
+    .await;
+    let (code, said) = bed.rebuild("totals", &["--order-by", "site,id"]).await;
+    assert_eq!((code, said.contains("Not compared: the values of seen")), (Some(0), is_lts()), "{said}");
+    let seen = if is_lts() { "id % 2 = 1" } else { "1" };
+    let wanted = format!("{rows}, toBool({seen}), 2 FROM numbers(1000)");
+    assert_same(&bed, "SELECT * FROM shop.totals FINAL", &wanted).await;
+}
+
 /// 26.11 creates an unsorted table without ORDER BY, and keeps the brackets of `(tuple())`.
 // proves: Y-16
 #[tokio::test(flavor = "multi_thread")]

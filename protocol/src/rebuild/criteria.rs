@@ -14,7 +14,9 @@ use crate::sql::values::{canonical, has_floats};
 
 /// The aggregate functions whose results do not depend on the order of merges, apart from the rounding of floats.
 const UNORDERED: [&str; 7] = ["min", "max", "uniq", "uniqexact", "groupbitand", "groupbitor", "groupbitxor"];
+/// Each of these is one bit of a revision.
 const ITEMS_REVISION: u32 = 2;
+const TYPES_REVISION: u32 = 4;
 const HOUR_SECONDS: u64 = 3_600;
 /// The comparison groups rows by the hour of their TTL deadline, counted from the start of the rebuild. This last hour also takes all
 /// rows that expire later or never, and they are always compared.
@@ -39,6 +41,9 @@ pub struct Criteria {
     /// The table has an array, a map or a JSON column, and their checksums use a faster formula than up to release 0.1.5. That hashes
     /// the items of an array or a map instead of its text.
     pub hashes_items: bool,
+    /// A `JSON` or `Dynamic` column gets another such type, so its checksum covers the types of its values. Up to release 0.1.6 it
+    /// covered only their text.
+    pub hashes_types: bool,
     /// The new table's sorting key and partition key, as SQL over each table. The new table merges the rows that agree in these values.
     pub identity: Both<Vec<String>>,
     /// The target's partition key, as far as the candidate has its columns.
@@ -131,6 +136,7 @@ impl Criteria {
         Self {
             is_corrected: has_floats || has_only_sums || !expiry.new.is_empty(),
             hashes_items: new.columns.iter().any(has_items),
+            hashes_types: mapping.inserted.iter().any(Inserted::may_retype_values),
             may_join,
             has_only_sums,
             expiry,
@@ -152,12 +158,15 @@ impl Criteria {
 
     /// The version of the checksum formula, which is stored with a checksum.
     pub(crate) fn revision(&self) -> u32 {
-        u32::from(self.is_corrected) + if self.hashes_items { ITEMS_REVISION } else { 0 }
+        u32::from(self.is_corrected)
+            + u32::from(self.hashes_items) * ITEMS_REVISION
+            + u32::from(self.hashes_types) * TYPES_REVISION
     }
 
     /// Changes to the formula of a stored checksum. It is false if this release does not have that formula.
     pub(crate) fn follow_revision(&mut self, stored: u32) -> bool {
-        self.hashes_items = stored >= ITEMS_REVISION;
+        self.hashes_items = stored & ITEMS_REVISION != 0;
+        self.hashes_types = stored & TYPES_REVISION != 0;
         self.revision() == stored
     }
 
@@ -209,7 +218,7 @@ impl Content {
 
 impl Aggregate {
     fn all(table: &Side) -> Vec<Self> {
-        table.columns.iter().filter(|it| table.combines(it)).filter_map(Self::of).collect()
+        table.columns.iter().filter(|it| table.surely_combines(it)).filter_map(Self::of).collect()
     }
 
     /// Gives the exact sum and count columns whose totals over the whole table no merge changes.
@@ -299,9 +308,25 @@ mod tests {
     // proves: Y-8
     #[test]
     fn a_sum_of_an_earlier_release_is_compared_by_its_own_formula() {
-        for (stored, wanted) in [(0, None), (1, Some(false)), (3, Some(true)), (4, None)] {
-            let mut criteria = Criteria { is_corrected: true, hashes_items: true, ..Criteria::default() };
-            assert_eq!(criteria.follow_revision(stored).then_some(criteria.hashes_items), wanted, "{stored}");
+        for (stored, wanted) in [
+            (0, None),
+            (1, Some((false, false))),
+            (3, Some((true, false))),
+            (7, Some((true, true))),
+            (9, None),
+        ] {
+            let mut criteria = Criteria {
+                is_corrected: true,
+                hashes_items: true,
+                hashes_types: true,
+                ..Criteria::default()
+            };
+            let is_known = criteria.follow_revision(stored);
+            assert_eq!(
+                is_known.then_some((criteria.hashes_items, criteria.hashes_types)),
+                wanted,
+                "{stored}"
+            );
         }
     }
 }

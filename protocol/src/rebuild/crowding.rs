@@ -1,4 +1,5 @@
-//! Checks whether the new table has so many parts that it would delay or refuse inserts (Y-19).
+//! Checks whether the new table has so many parts that it would delay or refuse inserts (Y-19), and whether
+//! replicas fetch new parts at once (Y-2).
 
 use super::chunk::{Size, scaled};
 use super::storage::{Storage, start_merges};
@@ -10,11 +11,12 @@ use crate::types::finding::Finding;
 use crate::types::rule::Rule;
 
 /// The settings of a table that limit its parts.
-pub const PART_LIMITS: [&str; 4] = [DELAY, THROW, LARGE_PART, TOTAL];
+pub const PART_LIMITS: [&str; 5] = [DELAY, THROW, LARGE_PART, TOTAL, FETCHED_LEVEL];
 const DELAY: &str = "parts_to_delay_insert";
 const THROW: &str = "parts_to_throw_insert";
 const LARGE_PART: &str = "max_avg_part_size_for_too_many_parts";
 const TOTAL: &str = "max_parts_in_total";
+const FETCHED_LEVEL: &str = "replicated_fetches_min_part_level";
 /// The copy writes parts of up to this size.
 const NEW_PART: Size = Size { rows: 1 << 20, bytes: 128 << 20 };
 
@@ -26,6 +28,21 @@ fn limit(storage: &Storage, table: &Table, name: &str) -> u64 {
 
 fn limit_of_a_partition(storage: &Storage, table: &Table) -> u64 {
     limit(storage, table, DELAY).min(limit(storage, table, THROW))
+}
+
+/// From 26.4, a replica can put off fetching unmerged parts, by default for five minutes and at most for ever. The copy holds the
+/// merges, and waits for every replica before each chunk and in the pause.
+pub(crate) fn check_fetches(storage: &Storage, table: &Table) -> Result<(), Finding> {
+    let level = limit(storage, table, FETCHED_LEVEL);
+    if level == u64::MAX {
+        return Ok(());
+    }
+    let message = format!(
+        "{} has {FETCHED_LEVEL} = {level} on {}, so that replica would not fetch new parts in time; \
+         set it to 0 until the switch, for both tables or in the server's merge_tree settings",
+        table.name.table, storage.server
+    );
+    Err(Rule::Y2.blocks(ErrorCode::CapabilityMissing, message))
 }
 
 /// Fails if the new table has nearly as many parts as its limits allow. While inserts are paused, it fails only at the limit itself.

@@ -47,6 +47,13 @@ impl Inserted {
     pub(crate) fn is_unchanged(&self) -> bool {
         self.value() == identifier(&self.column.name)
     }
+
+    /// Whether the column's type changes, and has values with types of their own before and after.
+    pub(super) fn may_retype_values(&self) -> bool {
+        let Source::Namesake { data_type: old } = &self.source else { return false };
+        let new = &self.column.data_type;
+        old != new && ["JSON", "Dynamic"].iter().any(|it| old.contains(it) && new.contains(it))
+    }
 }
 
 /// The old table, the new table, and how a row of the old one becomes a row of the new one.
@@ -108,6 +115,16 @@ impl Mapping {
             Some(Source::Output { .. }) => None,
             None => self.origin(self.new.column(&bare(&column.default)?).filter(fits)?),
         }
+    }
+
+    /// Whether this new column is copied and has a checksum, or gets a default that reads only such columns.
+    pub(super) fn follows_from_copied(&self, column: &Column, columns: &[Column]) -> bool {
+        if self.inserted(&column.name).is_some() {
+            return column.is_stored() && column.has_stable_value();
+        }
+        // Leave out the column itself, as in `on_old_within`.
+        let others = Vec::from_iter(columns.iter().filter(|it| *it != column).cloned());
+        reads(&column.default, &others).into_iter().all(|it| self.follows_from_copied(it, &others))
     }
 
     /// Rewrites an expression over the new table's columns so that it can be evaluated on a row of the old table.

@@ -339,7 +339,7 @@ impl Method {
             return self.mirrors();
         }
         let new = &self.mapping.new;
-        let is_summed = |it: &Column| new.combines(it) && !it.data_type.contains("AggregateFunction(");
+        let is_summed = |it: &Column| new.surely_combines(it) && !it.data_type.contains("AggregateFunction(");
         let is_key = |it: &Column| new.follows_from(&identifier(&it.name), &new.identity());
         let needs_order = |it: &Column| it.is_stored() && !is_summed(it) && !is_key(it);
         self.mapping.old.merges_rows()

@@ -1,6 +1,7 @@
 //! Decides which DELETEs on the old table can be repeated on the new one, so that their partitions need not be copied again (Y-3).
 
 use super::changes::{Partitions, may_miss_expired_rows};
+use super::criteria::Content;
 use super::expression::{objection, reads};
 use super::method::Method;
 use super::side::Family;
@@ -9,7 +10,7 @@ use crate::observation::mutation::Mutation;
 use crate::observation::rebuild::{Both, Table};
 use crate::record::rebuild::Group;
 use crate::sql::marks::settings;
-use crate::sql::quoting::literal;
+use crate::sql::quoting::{identifier, literal};
 
 /// The default of `finished_mutations_to_keep`.
 pub(super) const MUTATIONS_KEPT: usize = 100;
@@ -47,11 +48,22 @@ impl Outcome {
         }
         let keeps_whole_rows =
             [old, new].iter().all(|it| matches!(it.family, Family::Plain | Family::Replacing));
-        let compares_all = !method.needs_the_log()
-            && !method.criteria.outlives_target
-            && method.criteria.columns_left_out.is_empty();
+        let compares_all =
+            !method.needs_the_log() && !method.criteria.outlives_target && added_values(method).is_some();
         ((is_by_key || keeps_whole_rows) && compares_all).then_some(Self::Doubtful)
     }
+}
+
+/// Gives the values of the columns that the comparison leaves out, as SQL over the old table, or `None` unless each is a new column
+/// that reads only compared ones. If these values are deterministic, rows that compare as equal agree in them too.
+pub(crate) fn added_values(method: &Method) -> Option<Vec<String>> {
+    let (mapping, criteria) = (&method.mapping, &method.criteria);
+    let value = |name: &String| {
+        let added = mapping.new.column(name).filter(|_| mapping.inserted(name).is_none())?;
+        let follows = mapping.follows_from_copied(added, &mapping.new.columns);
+        (follows && criteria.content == Content::Row).then(|| mapping.on_old(&identifier(name)))
+    };
+    criteria.columns_left_out.iter().map(value).collect()
 }
 
 /// Gives the old table's mutations that the new table lacks: those that these partitions have had since they were copied, and those

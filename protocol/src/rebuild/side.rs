@@ -3,11 +3,13 @@
 use super::aggregates::{named_by, plain};
 use super::column::Column;
 use super::expression::{bare, names, reads};
+use crate::admission::preflight::versions::line;
 use crate::observation::rebuild::Table;
 use crate::sql::marks::settings;
 use crate::sql::parse::{TableName, Token, parenthesised, render, split_list, table_elements, tokenize};
 use crate::sql::quoting::identifier;
 use crate::sql::shape::Shape;
+use crate::sql::zone::Zones;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
@@ -29,6 +31,14 @@ pub struct Structure {
     pub columns: Vec<Column>,
     pub sorting_key: String,
     pub partition_key: String,
+    /// A server's version is one of which [`may_keep_bools`] holds.
+    pub may_keep_bools: bool,
+}
+
+/// Whether a SummingMergeTree may keep the first value of a `Bool` column instead of adding its values up. ClickHouse began to do so
+/// in 26.3, and took that back in 26.6 and in later patches of the lines between.
+pub fn may_keep_bools(version: &str) -> bool {
+    line(version).is_some_and(|line| ((26, 3)..=(26, 5)).contains(&line))
 }
 
 /// An engine's name without `Replicated` and `MergeTree`.
@@ -73,6 +83,7 @@ pub struct Side {
     pub(crate) forbids_masks: bool,
     /// The table has `index_granularity_bytes = 0`, with which a server writes only wide parts.
     pub(super) forbids_compact_parts: bool,
+    pub(super) may_keep_bools: bool,
 }
 
 impl Side {
@@ -133,6 +144,7 @@ impl Side {
             moves: split_list(rules).into_iter().filter(|rule| has(rule, "TO")).map(render).collect(),
             cleans_up: settings.keys().any(|name| name.contains("merge_with_cleanup")),
             forbids_masks: has(&elements, "PROJECTION"),
+            may_keep_bools: structure.may_keep_bools,
         })
     }
 
@@ -142,6 +154,10 @@ impl Side {
 
     pub fn stored_columns(&self) -> Vec<&Column> {
         self.columns.iter().filter(|it| it.is_stored()).collect()
+    }
+
+    pub(crate) fn zones(&self) -> Zones {
+        Zones::of(self.columns.iter().map(|it| (it.name.as_str(), it.data_type.as_str())))
     }
 
     pub fn merges_rows(&self) -> bool {
@@ -207,6 +223,12 @@ impl Side {
             _ => false,
         };
         is_combined && column.is_stored() && !self.has_in_keys(column)
+    }
+
+    /// The same, but false if some servers may keep one row's value instead.
+    pub(super) fn surely_combines(&self, column: &Column) -> bool {
+        let is_bool = ["Bool", "Nullable(Bool)"].contains(&column.data_type.as_str());
+        self.combines(column) && !(is_bool && self.may_keep_bools)
     }
 
     /// A SummingMergeTree adds up a Nested column whose name ends in Map, unless one of its columns is in the keys.

@@ -12,3 +12,4 @@ pub mod quoting;
 pub mod shape;
 pub(crate) mod sharding_key;
 pub mod values;
+pub(crate) mod zone;

@@ -99,6 +99,7 @@ async fn members(connection: &Arc<Connection>, object: &PublicationCluster, seen
         seen.notes.extend(super::copies::check(connection, object, &inventory).await);
     }
     seen.notes.extend(settings::keeper_map(connection, seen).await);
+    seen.notes.extend(settings::differences(connection, seen).await);
     seen.checkup = Some(checkup(connection).await);
     seen.notes.extend(definitions::check(connection).await);
     seen.notes.extend(evidence::source(connection).await);

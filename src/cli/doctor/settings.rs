@@ -1,11 +1,15 @@
-//! Server settings that are missing: accepted, or with the lines that set them for this cluster's installer.
+//! Server settings that differ between the servers, and those that are missing: accepted, or with the lines that set them for this
+//! cluster's installer.
 
 use super::judge::{Seen, named, plain};
 use crate::api::ExtendedCluster;
 use crate::cli::installer::Installer;
 use crate::clickhouse::Connection;
+use crate::clickhouse::catalog::checkup::server_settings;
 use crate::clickhouse::catalog::survey::Surveyor;
+use crate::cluster_access::examination::member_of;
 use crate::presentation::note::{Level, Note};
+use publication_protocol::admission::preflight::server_settings::Difference;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::rule::Rule;
 use publication_protocol::types::server_error::BAD_ARGUMENTS;
@@ -18,6 +22,16 @@ pub(super) fn internal_replication(object: &ExtendedCluster) -> Option<Note> {
     let remedy = "Load candidates into the local tables. Without internal_replication, a Distributed table writes each row to every replica.";
     let accepted = object.additions().accept.internal_replication_off;
     accepted.then(|| plain(Level::Warn, CHECK, Rule::P7.id(), message.to_owned(), Some(remedy)))
+}
+
+/// Warns of each setting that differs and decides what a table's definition means (B-4).
+pub(super) async fn differences(connection: &Connection, seen: &Seen) -> Vec<Note> {
+    let (settings, servers) = (server_settings(connection).await, seen.servers());
+    let members = Vec::from_iter(servers.iter().map(member_of));
+    let each = members.iter().zip(&servers);
+    let each =
+        each.filter_map(|(member, server)| Some((member.as_str(), settings.get(&server.server_uuid)?)));
+    Difference::all(&Vec::from_iter(each)).iter().map(|it| named(CHECK, &it.warning(), false)).collect()
 }
 
 /// B-4. No system table shows the setting, so the evidence is the operator's last attempt to create the control table.

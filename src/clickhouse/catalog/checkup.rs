@@ -12,6 +12,7 @@ use crate::clickhouse::transport::ask::From;
 use crate::clickhouse::transport::connection::Connection;
 use futures::future::join_all;
 use futures::join;
+use publication_protocol::admission::preflight::server_settings::Settings;
 use publication_protocol::admission::preflight::{FailedRead, Grant};
 use publication_protocol::observation::backlog::Backlog;
 use publication_protocol::observation::failure::ReadFailure;
@@ -80,6 +81,16 @@ pub(crate) async fn empty_definitions(connection: &Connection) -> Vec<(TableName
     let (rows, _) = connection.at_each(read).await;
     let named = |(database, table, is_built_in)| (TableName { database, table }, is_built_in != 0);
     rows.into_iter().flatten().map(named).collect()
+}
+
+/// The settings that decide what a definition means, of each server that answers.
+pub(crate) async fn server_settings(connection: &Connection) -> BTreeMap<ServerUuid, Settings> {
+    let reads = &[sql::server_settings::all()];
+    let read = |endpoint| async move {
+        let mut stack = Stack::read(connection, endpoint, reads).await?;
+        Ok::<_, ReadFailure>((stack.server.clone(), Settings::from_iter(stack.rows::<(String, String)>()?)))
+    };
+    connection.at_each(read).await.0.into_iter().collect()
 }
 
 pub(in crate::clickhouse) async fn own_grants(

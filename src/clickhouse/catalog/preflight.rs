@@ -15,6 +15,9 @@ use futures::future::join_all;
 use futures::join;
 use publication_protocol::admission::preflight::hidden::FILTERED_SYSTEM_TABLE;
 use publication_protocol::admission::preflight::rights::Right;
+use publication_protocol::admission::preflight::server_settings::{
+    SERVER_SETTING, SESSION_ZONE, TIME_ZONE, of_profiles,
+};
 use publication_protocol::admission::preflight::{
     ConfiguredDictionary, Definition, FailedRead, Grant, Limits, MemberFacts, Policy, PreflightAnswer,
     PreflightAsk, ReplicaSet, TableUse,
@@ -164,6 +167,16 @@ fn facts(mut stack: Stack, ask: &PreflightAsk) -> Result<MemberFacts, ReadFailur
         engine: FILTERED_SYSTEM_TABLE.to_owned(),
         create_query: String::new(),
     });
+    let is_compared = |row: &&LimitRow| of_profiles().chain([SESSION_ZONE]).any(|name| name == row.name);
+    let settings = limits.iter().filter(is_compared).map(|row| {
+        // This read has only the zone in effect, which is the server's unless a profile sets another.
+        let table = if row.name == SESSION_ZONE { TIME_ZONE.to_owned() } else { row.name.clone() };
+        Definition {
+            name: TableName { database: String::new(), table },
+            engine: SERVER_SETTING.to_owned(),
+            create_query: row.value.clone(),
+        }
+    });
 
     definitions.extend(own.into_iter().filter(|row| row.engine.ends_with("MergeTree")));
     definitions.extend(
@@ -184,7 +197,7 @@ fn facts(mut stack: Stack, ask: &PreflightAsk) -> Result<MemberFacts, ReadFailur
     Ok(MemberFacts {
         server_uuid: stack.server,
         server_version: stack.version,
-        definitions: definitions.into_iter().map(definition).chain(filtered).collect(),
+        definitions: definitions.into_iter().map(definition).chain(filtered).chain(settings).collect(),
         configured: configured
             .into_iter()
             .map(|row| ConfiguredDictionary { name: row.name, source: row.source })

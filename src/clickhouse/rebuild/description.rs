@@ -5,7 +5,7 @@ use publication_protocol::driver::rebuild::port::{Description, Tally};
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::rebuild::Both;
 use publication_protocol::rebuild::column::Column;
-use publication_protocol::rebuild::side::Structure;
+use publication_protocol::rebuild::side::{Structure, may_keep_bools};
 use publication_protocol::rebuild::threads::Allowance;
 use publication_protocol::rebuild::writers::Profile;
 use publication_protocol::sql::parse::TableName;
@@ -27,6 +27,7 @@ pub(super) fn of(
         structures: both.map(structure),
         others: others.iter().map(structure).collect(),
         aggregates: stack.rows()?.into_iter().map(|(name,)| name).collect(),
+        settings: [(stack.server.clone(), BTreeMap::from_iter(stack.rows::<(String, String)>()?))].into(),
         allowances: Vec::new(),
         filtered: BTreeSet::new(),
         newer_settings: [(stack.server.clone(), newer_settings)].into(),
@@ -44,6 +45,7 @@ fn structures(stack: &mut Stack) -> Result<BTreeMap<TableName, Structure>, ReadF
         let own = all.entry(TableName { database, table }).or_default();
         own.sorting_key = sorting_key;
         own.partition_key = partition_key;
+        own.may_keep_bools = may_keep_bools(&stack.version);
     }
     Ok(all)
 }

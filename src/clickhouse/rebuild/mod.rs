@@ -148,6 +148,10 @@ impl RebuildPort for Servers<'_> {
             first.allowances.extend(other.allowances);
             first.filtered.extend(other.filtered);
             first.newer_settings.extend(other.newer_settings);
+            first.settings.extend(other.settings);
+            if other.structures.new.may_keep_bools {
+                (first.structures, first.others) = (other.structures, other.others);
+            }
             first
         };
         Ok(all.into_iter().reduce(together).unwrap_or_default())

@@ -33,6 +33,7 @@ mod records;
 pub(super) mod replication_queue;
 pub(crate) mod requests;
 mod scratch;
+pub(super) mod server_settings;
 pub(super) mod survey;
 pub(super) mod workload;
 

@@ -1,6 +1,7 @@
 //! SQL of preflight (see [`crate::clickhouse::catalog::preflight`]): catalogs of one server, asked at its own endpoint.
 
 use super::{Inner, OWN_DATABASES, SERVER, Sql, has_engine, literal, literals};
+use publication_protocol::admission::preflight::server_settings::{SESSION_ZONE, of_profiles};
 use publication_protocol::authority::control_table::FACADE_TABLE;
 use std::collections::BTreeSet;
 
@@ -205,11 +206,14 @@ pub fn limits() -> Inner {
     Inner(format!("{} UNION ALL {}", session_limits().0, server_limits().0))
 }
 
+/// It also has the settings of the profile that decide what a definition means.
 pub(in crate::clickhouse) fn session_limits() -> Inner {
     Inner(format!(
-        "SELECT {SERVER}, toUInt8(0) AS of_server, name, value, toUInt8(changed) AS changed FROM system.settings \
+        "SELECT {SERVER}, toUInt8(0) AS of_server, name, if(name = '{SESSION_ZONE}', timezone(), value) AS value, \
+         toUInt8(changed) AS changed FROM system.settings \
          WHERE name IN ('max_table_size_to_drop', 'check_table_dependencies', 'check_referential_table_dependencies', \
-         'distributed_ddl_entry_format_version')"
+         'distributed_ddl_entry_format_version', {})",
+        literals(of_profiles().chain([SESSION_ZONE]))
     ))
 }
 

@@ -6,6 +6,7 @@ mod clients;
 mod command;
 mod compared;
 mod defined;
+mod differing;
 mod engines;
 mod faults;
 pub mod files;
@@ -42,6 +43,7 @@ pub const AREA: &[&[Case]] = &[
     command::CASES,
     compared::CASES,
     defined::CASES,
+    differing::CASES,
     scale::CASES,
     tiers::CASES,
     writers::CASES,

@@ -172,7 +172,8 @@ pub struct MemberFacts {
     pub server_version: String,
     /// Views, dictionaries and forwarding tables whose text may name target or candidate, and those two tables themselves (N-5).
     /// The target's row policies are here too, with the engine `RowPolicy` and their filter without its literals. So is each
-    /// system table that a row policy filters for the user, with the engine `FilteredSystemTable`.
+    /// system table that a row policy filters for the user, with the engine `FilteredSystemTable`, and each setting that
+    /// decides what a definition means, with the engine `ServerSetting`.
     pub definitions: Vec<Definition>,
     /// Dictionaries without a CREATE.
     pub configured: Vec<ConfiguredDictionary>,

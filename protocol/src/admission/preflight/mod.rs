@@ -18,6 +18,8 @@ pub mod hidden;
 pub(crate) mod leftover;
 mod merge;
 pub mod rights;
+#[doc(hidden)]
+pub mod server_settings;
 mod subject;
 mod usage;
 pub mod versions;

@@ -5,7 +5,7 @@ use super::drop_limit::too_large;
 use super::rights::{DatabaseScope, Grantee};
 use super::{
     Accepted, ENTRY_FORMAT_MIN, MemberFacts, PreflightAnswer, PreflightAsk, below_target, dependents, grants,
-    groups, hidden, old_entries, other_facade, path_taken, unread, versions,
+    groups, hidden, old_entries, other_facade, path_taken, server_settings, unread, versions,
 };
 use crate::admission::convergence::{allows_empty_shards, empty_shards};
 use crate::admission::layout::{Layout, Side};
@@ -196,6 +196,7 @@ impl Subject {
         let emptied = |shard: &u32| groups::emptied(names, *shard, &self.inventory, &holders);
         findings.extend(self.empty_shards.iter().filter_map(emptied));
         findings.extend(versions::findings(&members, &accepted.untested_versions));
+        findings.extend(server_settings::findings(names, &holders));
         findings.sort_by_key(|finding| Reverse(finding.severity));
         findings
     }

@@ -2,6 +2,7 @@
 
 use super::view::View;
 use crate::admission::activity::RunningQuery;
+use crate::admission::preflight::server_settings::Settings;
 use crate::authority::local::LocalOutcome;
 use crate::driver::ports::{Catalog, ControlTable, Environment};
 use crate::observation::mutation::Mutation;
@@ -183,6 +184,8 @@ pub struct Description {
     pub filtered: BTreeSet<TableName>,
     /// Of the pinned settings that not every version knows, those that each server has.
     pub newer_settings: BTreeMap<ServerUuid, BTreeSet<String>>,
+    /// Each server's values of the settings that decide what a definition means.
+    pub settings: BTreeMap<ServerUuid, Settings>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, serde::Deserialize)]

@@ -12,6 +12,7 @@ use crate::rebuild::expression::names;
 use crate::rebuild::mapping::{Inserted, Source, invalid_expression};
 use crate::rebuild::method::Method;
 use crate::rebuild::query;
+use crate::rebuild::replay::added_values;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
@@ -79,6 +80,14 @@ impl<P: RebuildPort> Reader<'_, P> {
     pub(super) async fn try_expression(&self, expression: &str) -> Result<(), QueryError> {
         self.ask(Question::Trial(expression.to_owned())).await?;
         self.try_without_the_cache(&self.functions_of(expression)).await
+    }
+
+    /// The same for the defaults of new columns, on which the comparison after a repeated DELETE relies (Y-3).
+    pub(super) async fn try_added_values(&self) -> Result<(), QueryError> {
+        match added_values(self.method).filter(|it| !it.is_empty()) {
+            Some(values) => self.try_expression(&format!("tuple({})", values.join(", "))).await,
+            None => Ok(()),
+        }
     }
 
     /// The same for an entry of `spec.columns`, which may read dictionaries.
@@ -195,8 +204,13 @@ fn unconverted(Inserted { column, source }: &Inserted, server: &Server, error: Q
         );
         return Rule::Y12.blocks(ErrorCode::CandidateInvalid, message);
     }
+    let other_type = if data_type.contains("JSON") {
+        "if a path has mixed values, such as 20.0 and 19.5, give that path a type; otherwise choose another type"
+    } else {
+        "choose another type"
+    };
     let message = format!(
-        "candidate: column {name} {why}; choose another type, or give its new value in spec.columns (--set {name}=…)"
+        "candidate: column {name} {why}; {other_type}, or give its new value in spec.columns (--set {name}=…)"
     );
     Rule::Y1.blocks(ErrorCode::CandidateInvalid, message)
 }

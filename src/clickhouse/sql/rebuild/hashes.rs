@@ -2,6 +2,8 @@
 
 use super::shards::belongs_to;
 use crate::clickhouse::sql::{hashable, identifier, literal};
+use crate::clickhouse::value_types::inner_types;
+use publication_protocol::observation::rebuild::Both;
 use publication_protocol::rebuild::column::Column;
 use publication_protocol::rebuild::mapping::{Inserted, Source};
 use publication_protocol::rebuild::method::Method;
@@ -12,24 +14,40 @@ use publication_protocol::types::identity::ServerUuid;
 
 /// Of a row of the target, as the candidate would store it. Defaults are left out, because they may differ each time.
 pub(super) fn old_hash(method: &Method) -> String {
-    hash(proved(method).map(|it| (&it.column, it.value())), method.criteria.hashes_items)
+    of_row(method, proved(method), false)
 }
 
 pub(super) fn new_hash(method: &Method) -> String {
-    hash(proved(method).map(|it| (&it.column, identifier(&it.column.name))), method.criteria.hashes_items)
+    of_row(method, proved(method), true)
+}
+
+/// The types inside a value of the target are read before its conversion, so that the hash does not share a fault of the copy.
+fn of_row<'a>(method: &Method, columns: impl Iterator<Item = &'a Inserted>, of_candidate: bool) -> String {
+    let mut arguments = Vec::new();
+    for inserted in columns.filter(|it| it.column.has_stable_value()) {
+        let (name, data_type) = (identifier(&inserted.column.name), &inserted.column.data_type);
+        let value = if of_candidate { name.clone() } else { inserted.value() };
+        arguments.push(argument(&value, data_type, method.criteria.hashes_items));
+        if method.criteria.hashes_types
+            && let Source::Namesake { data_type: old } = &inserted.source
+            && let Some(types) = inner_types(Both { old: &name, new: &name }, Both { old, new: data_type })
+        {
+            arguments.push(if of_candidate { types.new } else { types.old });
+        }
+    }
+    hash(&arguments)
 }
 
 /// Hashes only the columns in which two rows must agree to count as the same. The proof of a chunk covers the others too.
 pub(super) fn compared_hash(method: &Method, of_candidate: bool) -> String {
     let compared = proved(method).filter(|it| !method.criteria.stamped.contains(&it.column.name));
-    let value = |it: &Inserted| if of_candidate { identifier(&it.column.name) } else { it.value() };
-    hash(compared.map(|it| (&it.column, value(it))), method.criteria.hashes_items)
+    of_row(method, compared, of_candidate)
 }
 
 /// Selects the name and the checksum of each proved column of these rows.
-pub(super) fn by_column(method: &Method, value: fn(&Inserted) -> String, rows: &str) -> String {
+pub(super) fn by_column(method: &Method, of_candidate: bool, rows: &str) -> String {
     let each = proved(method).filter(|it| it.column.has_stable_value()).map(|it| {
-        let hash = hash([(&it.column, value(it))].into_iter(), method.criteria.hashes_items);
+        let hash = of_row(method, [it].into_iter(), of_candidate);
         format!("({}, sum({hash}))", literal(&it.column.name))
     });
     format!(
@@ -59,7 +77,8 @@ pub(super) fn sharding_key(method: &Method, sharding: &Sharding) -> String {
 
 /// The formula of release 0.1.5. A rebalance places rows by it, and a backfill's ledger stores its sums.
 pub(super) fn of_columns<'a>(columns: impl IntoIterator<Item = &'a Column>) -> String {
-    hash(columns.into_iter().map(|it| (it, identifier(&it.name))), false)
+    let stable = columns.into_iter().filter(|it| it.has_stable_value());
+    hash(&Vec::from_iter(stable.map(|it| argument(&identifier(&it.name), &it.data_type, false))))
 }
 
 /// The arguments with which a function hashes these elements of a key.
@@ -78,10 +97,8 @@ fn proved(method: &Method) -> impl Iterator<Item = &Inserted> {
     inserted.filter(|it| it.column.is_stored() && it.source != Source::Output { is_repeatable: false })
 }
 
-fn hash<'a>(values: impl Iterator<Item = (&'a Column, String)>, hashes_items: bool) -> String {
-    let each = values.filter(|(column, _)| column.has_stable_value());
-    let each = each.map(|(column, value)| argument(&value, &column.data_type, hashes_items));
-    format!("CAST(cityHash64({}), 'UInt64')", Vec::from_iter(each).join(", "))
+fn hash(arguments: &[String]) -> String {
+    format!("CAST(cityHash64({}), 'UInt64')", arguments.join(", "))
 }
 
 /// What the hash function gets for a value. It is never NULL. A sum of a map's entries does not depend on their order.

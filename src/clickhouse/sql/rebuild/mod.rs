@@ -151,8 +151,8 @@ pub(in crate::clickhouse) fn finished_mutations(name: &TableName) -> Inner {
 }
 
 /// Columns and keys of all these tables, what the default profile says of errors in views,
-/// which of these settings the server has, the aggregate functions, and the row policies that could apply.
-pub(in crate::clickhouse) fn describe(all: &[TableName], settings: &[&str]) -> [Inner; 6] {
+/// which of these settings the server has, the aggregate functions, the settings that decide what a definition means, and the row policies that could apply.
+pub(in crate::clickhouse) fn describe(all: &[TableName], settings: &[&str]) -> [Inner; 7] {
     [
         format!("SELECT database, table, position, (name, type, default_kind, default_expression) FROM system.columns WHERE {}", among("table", all)),
         format!("SELECT database, name, sorting_key, partition_key FROM system.tables WHERE {}", among("name", all)),
@@ -160,6 +160,7 @@ pub(in crate::clickhouse) fn describe(all: &[TableName], settings: &[&str]) -> [
         format!("SELECT name FROM system.settings WHERE name IN ({})", literals(settings.iter().copied())),
         // The list is slow to read, and only a backfill needs it.
         if all.len() > 2 { "SELECT lower(name) FROM system.functions WHERE is_aggregate" } else { "SELECT ''" }.to_owned(),
+        super::server_settings::all().0,
         policies(all).0,
     ]
     .map(Inner)

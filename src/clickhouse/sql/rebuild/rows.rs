@@ -182,12 +182,10 @@ pub(in crate::clickhouse) fn ask(method: &Method, server: &ServerUuid, question:
         Question::Landed(ranges) => {
             checksum(&landed_hash(method, server), &format!("{candidate} WHERE {}", within(ranges)))
         }
-        Question::SourceByColumn(chunk) => by_column(method, Inserted::value, &chunk_of(method, chunk, "")),
-        Question::LandedByColumn(ranges) => by_column(
-            method,
-            |it| identifier(&it.column.name),
-            &format!("{candidate} WHERE {}", within(ranges)),
-        ),
+        Question::SourceByColumn(chunk) => by_column(method, false, &chunk_of(method, chunk, "")),
+        Question::LandedByColumn(ranges) => {
+            by_column(method, true, &format!("{candidate} WHERE {}", within(ranges)))
+        }
         Question::Expired { by_seconds } => expiry::expired(method, *by_seconds),
         Question::Outlived { now_seconds } => expiry::outlived(method, *now_seconds),
         Question::StoragePolicy(name) => format!(

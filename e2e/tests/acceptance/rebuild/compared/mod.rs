@@ -8,6 +8,7 @@ mod large;
 mod left_out;
 mod live;
 mod report;
+mod types;
 mod unlogged;
 mod updates;
 
@@ -26,6 +27,8 @@ pub const CASES: &[Case] = &[
     case("rebuild_compared_after_overlapping_updates", ONE_SERVER, |s| Box::pin(updates::overlapping(s))),
     case("rebuild_compared_after_a_forgotten_mutation", ONE_SERVER, |s| Box::pin(updates::forgotten(s))),
     case("rebuild_compared_after_changed_items", ONE_SERVER, |s| Box::pin(items::changed(s))),
+    case("rebuild_types_of_json_values_stay", ONE_SERVER, |s| Box::pin(types::converted(s))),
+    case("rebuild_types_of_json_values_are_compared", ONE_SERVER, |s| Box::pin(types::unguarded(s))),
     case("rebuild_compared_with_its_own_block_numbers", ONE_SERVER, |s| {
         Box::pin(harmless::own_block_numbers(s))
     }),

@@ -99,7 +99,7 @@ impl Stage {
     }
 
     /// The same for `replicate` of this table, which further options may follow.
-    async fn replicate_says(&self, table: &str, code: i32, words: &[&str]) -> Result<String> {
+    pub(super) async fn replicate_says(&self, table: &str, code: i32, words: &[&str]) -> Result<String> {
         self.command_says(
             &format!("replicate {{db}}.{table} --yes --max-pause 60s --timeout 4m"),
             code,

@@ -247,7 +247,11 @@ impl Cleaner {
         let finished = reader.port.finished_mutations(&server.uuid, &tables.old.name).await?;
         let mut repeated = None;
         if let Some(replay) = Replay::of(group, reader.method, tables.old, &changed, &finished) {
-            match reader.try_expression(&replay.condition.old).await {
+            let mut tried = reader.try_expression(&replay.condition.old).await;
+            if tried.is_ok() && replay.outcome == Outcome::Doubtful {
+                tried = reader.try_added_values().await;
+            }
+            match tried {
                 Ok(()) => {
                     for (id, watermark) in &mut group.copied {
                         watermark.is_inferred |= replay.explained.contains(id);

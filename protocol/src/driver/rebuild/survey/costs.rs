@@ -2,6 +2,7 @@
 
 use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::RebuildPort;
+use crate::driver::rebuild::reader::Reader;
 use crate::driver::rebuild::request::Request;
 use crate::observation::parts::Parts;
 use crate::rebuild::bulk::TAIL_BYTES_MAX;
@@ -42,6 +43,10 @@ pub(super) async fn warnings(
                     it.changes_rows() && server.now_seconds() < it.created_seconds + LATELY_SECONDS
                 });
                 outcomes.extend(finished.iter().map(|it| Outcome::of(method, table, it)));
+            }
+            if outcomes.contains(&Some(Outcome::Doubtful)) {
+                let tried = Reader { port, method, server }.try_added_values().await;
+                outcomes.extend(tried.is_err_and(|it| !it.is_transient()).then_some(None));
             }
             if outcomes.contains(&None) || table.parts.has_patches {
                 warnings.insert(format!(

@@ -13,6 +13,7 @@ mod outlook;
 mod rebalance;
 mod replicate;
 mod scene;
+mod servers;
 mod trial;
 mod writers;
 
@@ -247,6 +248,8 @@ pub(super) async fn survey(
 
     refusals.extend(check_partitions(&sources, variant.links_groups()).err());
     refusals.extend(check_servers(&described, &storage).err());
+    refusals.extend(servers::check_alike(&pairs, &described.settings, &method).err());
+    refusals.extend(servers::check_all_fetches(&pairs, &storage).err());
     refusals.extend(filter::check_risk(request).err());
     if !has_begun {
         let per_mille = sample.map_or(1_000, Sample::partition_per_mille);

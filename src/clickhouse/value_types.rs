@@ -1,0 +1,94 @@
+//! SQL for the types that the values in a `JSON` or `Dynamic` column have. ClickHouse converts JSON to another JSON type through its
+//! text, so the float 20.0 can become an integer and still print the same.
+
+use publication_protocol::observation::rebuild::Both;
+use publication_protocol::sql::data_type::{Type, named};
+use publication_protocol::sql::lexer::{Token, tokenize, unquoted};
+use publication_protocol::sql::quoting::literal;
+
+/// The types of the values inside `value`, before and after a conversion between these types. Each is SQL for a number that is never
+/// NULL. Gives `None` unless the conversion is from one `JSON` or `Dynamic` type to another, at any depth.
+pub(super) fn inner_types(value: Both<&str>, data_type: Both<&str>) -> Option<Both<String>> {
+    let Both { old: from, new: to } = data_type.map(Type::parse);
+    if from.text == to.text || from.name != to.name {
+        return None;
+    }
+    let each = |sql: &dyn Fn(&str) -> String| value.map(sql);
+    match to.name.as_str() {
+        "Dynamic" => Some(each(&|value| format!("cityHash64(toString(dynamicType({value})))"))),
+        "JSON" => {
+            let is_dynamic = String::from_iter(
+                [&from, &to].into_iter().flat_map(declared).map(|it| format!(" AND NOT {it}")),
+            );
+            // The type of an array of objects repeats the limits of its column.
+            Some(each(&|value| {
+                format!(
+                    "if(isNull({value}), 0, arraySum(mapValues(mapApply((__path, __type) -> (__path, if(1{is_dynamic}, \
+                     cityHash64(__path, replaceRegexpAll(__type, 'max_[a-z_]+=[0-9]+|[(), ]', '')), 0)), \
+                     JSONAllPathsWithTypes(assumeNotNull({value}))))))"
+                )
+            }))
+        }
+        "Array" | "Map" => {
+            // Each level of lambdas needs its own name, and an inner type has a shorter text.
+            let item = format!("__typed{}", to.text.len());
+            let items = Both { old: from.arguments.last()?.as_str(), new: to.arguments.last()?.as_str() };
+            let types = inner_types(Both { old: &item, new: &item }, items)?;
+            let list = each(&|value| {
+                if to.name == "Map" { format!("mapValues({value})") } else { value.to_owned() }
+            });
+            let sum = |types: String, list: String| format!("arraySum(arrayMap({item} -> {types}, {list}))");
+            Some(Both { old: sum(types.old, list.old), new: sum(types.new, list.new) })
+        }
+        "Tuple" => {
+            let old = from.elements();
+            let elements = to.elements().into_iter().enumerate().filter_map(|(new_at, (name, new_type))| {
+                let old_at = old.iter().position(|(own, _)| name.is_some() && *own == name).unwrap_or(new_at);
+                let element = |value: &str, at: usize| format!("tupleElement({value}, {})", at + 1);
+                let (was, is) = (element(value.old, old_at), element(value.new, new_at));
+                inner_types(Both { old: &was, new: &is }, Both { old: old.get(old_at)?.1, new: new_type })
+            });
+            elements.reduce(|all, next| Both {
+                old: format!("cityHash64({}, {})", all.old, next.old),
+                new: format!("cityHash64({}, {})", all.new, next.new),
+            })
+        }
+        _ => None,
+    }
+}
+
+/// A condition that holds if this JSON value has objects or mixed values inside an array, and its text does not give the same types
+/// again. No function lists the types in there.
+pub(super) fn loses_nested_types(value: &str, json: &Type) -> String {
+    let object = format!("assumeNotNull({value})");
+    format!(
+        "if(isNotNull({value}) AND arrayExists(__type -> match(__type, 'JSON|Dynamic'), mapValues(JSONAllPathsWithTypes({object}))), \
+         {object} != CAST(toJSONString({object}), {}), 0)",
+        literal(&json.text)
+    )
+}
+
+/// The paths of a JSON type that have a type, without its settings and the paths that it skips.
+pub(super) fn typed_paths(json: &Type) -> impl Iterator<Item = (String, &str)> {
+    let arguments = json.arguments.iter().filter(|_| json.name == "JSON");
+    arguments.filter_map(|argument| match named(argument) {
+        (Some(path), data_type) if path != "SKIP" && !data_type.starts_with('=') => {
+            Some((unquoted(path), data_type))
+        }
+        _ => None,
+    })
+}
+
+/// Conditions on `__path` for the paths that a JSON type gives a type to, or skips.
+fn declared(json: &Type) -> Vec<String> {
+    let typed = typed_paths(json)
+        .map(|(path, _)| format!("startsWith(concat(__path, '.'), {})", literal(&format!("{path}."))));
+    let skipped = json.arguments.iter().filter_map(|argument| {
+        let rule = argument.strip_prefix("SKIP ")?;
+        Some(match tokenize(rule)?.as_slice() {
+            [_, Token::Text(pattern)] => format!("match(__path, {})", literal(pattern)),
+            _ => format!("startsWith(__path, {})", literal(&unquoted(rule))),
+        })
+    });
+    typed.chain(skipped).collect()
+}
