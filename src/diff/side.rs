@@ -136,8 +136,8 @@ impl Side<'_> {
         silent.retain(|it| self.is_routed && self.skips_servers && !answered.contains(&it.id));
         if !silent.is_empty() {
             let sql = self.sql_on(&silent, count);
-            self.read_words(&sql, 2, |words| {
-                silent.retain(|it| [it.id, 0] != words);
+            self.read_words(&sql, 3, |words| {
+                silent.retain(|it| [it.id, 0, 0] != words);
                 Ok(())
             })
             .await?;

@@ -60,9 +60,10 @@ impl<'a> Queries<'a> {
         Select { columns, group_by: Some("__bucket"), ..self.selected() }
     }
 
-    /// Gives each server that is reached, with its number of the rows that the first read selects.
+    /// Gives each server that is reached, with the number and the hashes of the rows that the first read selects.
+    /// FINAL drops a row whose sums are 0 only if it reads them.
     pub(in crate::diff) fn count(self) -> Select {
-        Select { columns: vec![SERVER.to_owned(), "count()".to_owned()], ..self.selected() }
+        Select { columns: [SERVER, "count()", "sum(__row)"].map(str::to_owned).into(), ..self.selected() }
     }
 
     /// The second read gives the words of a `buckets::Hashed` for each row of these buckets.

@@ -121,6 +121,12 @@ fn common_form(value: &str, own: &Type, other: &Type, types: Types<'_>) -> Strin
 fn text(value: &str, own: &Type, other: &Type) -> String {
     match own.name.as_str() {
         "AggregateFunction" => format!("toJSONString(finalizeAggregation({value}))"),
+        // A FixedString is padded with zeros, which its text lacks.
+        "FixedString" if other.name == "String" => value.to_owned(),
+        "String" if other.name == "FixedString" => {
+            let length = other.arguments.join("");
+            format!(r"if(length({value}) < {length}, rightPad({value}, {length}, '\0'), {value})")
+        }
         "Bool" if matches!(other.kind(), Kind::Integer | Kind::Float | Kind::Decimal) => {
             format!("toString(toUInt8({value}))")
         }
