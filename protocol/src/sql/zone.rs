@@ -93,6 +93,11 @@ impl Zones {
     fn operands(&self, mut tokens: &[Token]) -> Option<Value> {
         let (mut values, mut adds_days) = (Vec::new(), false);
         while let Some((token, rest)) = tokens.split_first() {
+            if let Some(inner) = parenthesised(tokens) {
+                values.push(self.list(inner)?);
+                tokens = &tokens[inner.len() + 2..];
+                continue;
+            }
             tokens = rest;
             match (token, parenthesised(rest)) {
                 (Token::Word(function), Some(arguments)) => {
