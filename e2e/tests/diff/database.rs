@@ -74,9 +74,12 @@ impl Database {
             let own = self.fill("SELECT name FROM system.databases WHERE startsWith(name, '$db')");
             for name in server.rows(&own).await?.concat() {
                 let name = name.replace('\\', "\\\\").replace('`', "\\`");
-                server.sql(&format!("DROP DATABASE `{name}`")).await?;
+                server.sql(&format!("DROP DATABASE `{name}` SYNC")).await?;
             }
-            server.sql(&self.fill("DROP USER IF EXISTS $db")).await.ok();
+            // The in-process engine has only a role of that name.
+            if !server.sql(&self.fill("SELECT name FROM system.users WHERE name = '$db'")).await?.is_empty() {
+                server.sql(&self.fill("DROP USER $db")).await?;
+            }
         }
         Ok(())
     }

@@ -30,9 +30,9 @@ impl File {
         Self { name: name.display().to_string(), text: std::fs::read_to_string(path).unwrap() }
     }
 
-    /// The in-process engine has no real users.
-    pub fn needs_users(&self) -> bool {
-        ["ALTER USER", "ROW POLICY"].iter().any(|statement| self.text.contains(statement))
+    /// The in-process engine has no real users, and cannot create a queue after its first restart.
+    pub fn needs_a_server(&self) -> bool {
+        ["ALTER USER", "ROW POLICY", "REVOKE", "Kafka("].iter().any(|statement| self.text.contains(statement))
     }
 
     pub async fn play(&self, db: &Database) -> Result<()> {

@@ -95,7 +95,7 @@ fn main() {
         suite.shared("diff_finds_what_differs", files::main_path),
         suite.shared("types_tell_all_values_apart", types::on_one_server),
     ];
-    for file in files::all().into_iter().filter(|file| !(is_in_process && file.needs_users())) {
+    for file in files::all().into_iter().filter(|file| !(is_in_process && file.needs_a_server())) {
         trials.push(suite.shared(&file.name.clone(), move |db| async move { file.play(&db).await }));
     }
     for seed in seeds() {

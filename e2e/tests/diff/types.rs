@@ -67,6 +67,7 @@ pub const KINDS: &[Kind] = &[
 /// Row `i * n + j` has value `i` on the left and value `j` on the right, so each value meets each other one.
 async fn fill(db: &Database, table: &str, kind: &Kind, of_type: &str, side: usize) -> Result<()> {
     let n = kind.values.len();
+    // The last column keeps an empty value from being trimmed off the end of the statement.
     let row = |id: usize| format!("{id}\t{}\t0\n", kind.spelling([id / n, id % n][side], side));
     let rows = String::from_iter((0..n * n).map(row));
     db.sql(&format!(
