@@ -154,7 +154,7 @@ fn operator_folders_import_only_earlier_ones() {
 
 #[test]
 fn files_of_diff_import_only_earlier_ones() {
-    let rules = "text clusters policies table values filter plan sql buckets pairing";
+    let rules = "pair text clusters policies table values filter plan sql buckets pairing";
     assert_order("src/diff/rules", "crate::diff::rules::", &Vec::from_iter(rules.split(' ')));
 }
 

@@ -71,7 +71,13 @@ impl Cluster {
              FROM system.settings WHERE name IN ({})",
             settings::names()
         );
-        let facts = cluster.ask::<Facts>(&facts).await?;
+        let unreached = |unknown: Unknown| match &cluster.name {
+            Some(name) => unknown.within(&format!(
+                "cannot ask the servers of the cluster {name}, each of which needs your login and its grants"
+            )),
+            None => unknown,
+        };
+        let facts = cluster.ask::<Facts>(&facts).await.map_err(unreached)?;
         let places = cluster.places().await?;
         for (id, Facts { address, zone, .. }) in
             facts.iter().filter_map(|(id, rows)| Some((id, rows.first()?)))

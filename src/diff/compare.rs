@@ -1,8 +1,8 @@
 //! Compares two sides in at most three reads of each: the buckets, the hashes in the buckets that differ, and the rows with those hashes.
 
 use super::report::{RowReport, SideReport, TableReport, Verdict};
-use super::rules::Pair;
 use super::rules::buckets::{Buckets, Hashed, LISTED_MAX, Selection};
+use super::rules::pair::Pair;
 use super::rules::pairing::{Balances, Difference, Groups, Pairing};
 use super::rules::plan::{Options, Plan, Way};
 use super::rules::sql::Queries;
@@ -109,7 +109,7 @@ impl Comparison<'_> {
             closer = Closer::Equal;
         }
         self.conclude(&closer, &buckets, &selection);
-        Ok(())
+        if self.report.verdict == Verdict::Equal { self.check_signs().await } else { Ok(()) }
     }
 
     fn conclude(&mut self, closer: &Closer, buckets: &Pair<Buckets>, selection: &Selection) {
@@ -147,12 +147,18 @@ impl Comparison<'_> {
             )));
         }
         if self.options.allows_new_rows && !self.report.at_least && *closer != Closer::Unfinished {
-            self.report.new_rows =
-                (buckets.right.rows() + self.report.only_left).saturating_sub(buckets.left.rows());
+            self.report.new_rows = (buckets.right.rows() + self.report.only_left)
+                .saturating_sub(buckets.left.rows() + self.report.only_right);
         }
         if self.options.filter.is_some() && buckets.both().iter().all(|it| it.rows() + it.expiring == 0) {
             self.report.notes.push("No row of either side meets --where.".to_owned());
         }
+        let behind = self.sides.both().into_iter().filter(|it| it.is_behind).flat_map(|it| &it.servers);
+        self.report.notes.extend(
+            behind.map(|it| {
+                format!("{} is behind or read-only. See system.replication_queue there.", it.address)
+            }),
+        );
         let zones = Vec::from_iter(
             self.sides
                 .both()
@@ -187,7 +193,12 @@ impl Comparison<'_> {
         self.queries()
             .at_once(async |(side, queries)| {
                 let mut buckets = Buckets::new(unsure);
-                side.words(queries.buckets(), buckets.words(), |words| Ok(buckets.add(words))).await?;
+                let width = buckets.words();
+                let add = |words: &[u64]| {
+                    buckets.add(words);
+                    Ok(())
+                };
+                side.words(queries.buckets(), width, add).await?;
                 side.check_was_read(&buckets.servers, queries.count()).await?;
                 Ok(buckets)
             })
@@ -273,20 +284,41 @@ impl Comparison<'_> {
     async fn are_balanced(&mut self, keys: &[u64], differences: &mut Vec<Difference<'_>>) -> Result<bool> {
         let Some(signs) = self.plan.signs() else { return Ok(false) };
         let keys = if self.plan.pairs_by_merged_key() { keys } else { &[] };
-        (self.tell)("adding up the signs");
-        let read = async |(side, queries): (&Side<'_>, Queries<'_>)| {
-            let mut balances = Balances::default();
-            side.words(queries.balances(signs, keys), Balances::WORDS, |words| Ok(balances.add(words)))
-                .await
-                .map(|()| balances)
-        };
-        let Pair { left, right } = self.queries().at_once(read).await?;
+        let Pair { left, right } = self.balances(signs, keys, true).await?;
         let before = differences.len();
         differences.retain(|it| left != right && (keys.is_empty() || left.of(it.key) != right.of(it.key)));
         if differences.len() < before {
             self.report.notes.push("Some keys have signs out of turn, so FINAL shows other rows for them. Their sums of signs and of signed rows are equal.".to_owned());
         }
         Ok(left == right)
+    }
+
+    /// FINAL hides a state that was inserted twice and a cancelling row without its state, but `sum(sign)` counts both.
+    async fn check_signs(&self) -> Result<()> {
+        let Some(signs) = self.plan.signs().filter(|_| !self.options.allows_new_rows) else { return Ok(()) };
+        let Pair { left, right } = self.balances(signs, &[], false).await?;
+        if left == right {
+            return Ok(());
+        }
+        Err(Unknown(format!(
+            "FINAL shows the same rows, but some keys have other sums of signs, which a merge may change. The sums of all signs are {} and {}. --no-final shows the stored rows",
+            left.of(0).0.cast_signed(),
+            right.of(0).0.cast_signed()
+        )))
+    }
+
+    async fn balances(&self, signs: Pair<&str>, keys: &[u64], with_values: bool) -> Result<Pair<Balances>> {
+        (self.tell)("adding up the signs");
+        let read = async |(side, queries): (&Side<'_>, Queries<'_>)| {
+            let (select, mut balances) = (queries.balances(signs, keys, with_values), Balances::default());
+            let add = |words: &[u64]| {
+                balances.add(words);
+                Ok(())
+            };
+            side.words(select, Balances::WORDS, add).await?;
+            Ok(balances)
+        };
+        self.queries().at_once(read).await
     }
 
     /// Whether rows can only have been inserted, so that each kept its hash.

@@ -1,7 +1,7 @@
 //! Finds the servers that have a table, and chooses one for each shard.
 
 use super::cluster::{Cluster, Server};
-use super::rules::Pair;
+use super::rules::pair::Pair;
 use super::rules::table::{Column, Listed, Storage, Table, inner_names};
 use super::side::Side;
 use super::site::Site;
@@ -68,6 +68,7 @@ impl<'a> Located<'a> {
             stored_as: chosen.iter().map(|it| it.stored_as.clone()).collect(),
             is_routed: is_routed && self.cluster.name.is_some(),
             skips_servers: !self.cluster.silent.is_empty() || self.held.len() < self.cluster.servers.len(),
+            is_behind: false,
             table,
         }
     }
@@ -119,12 +120,14 @@ impl<'a> Located<'a> {
         }
         self.own()?;
         // A replica that is only a moment behind is not different. One that stays behind is.
+        let mut backlogs = BTreeMap::new();
         if self.held.iter().all(|it| it.table.is_replicated) {
-            self.caught_up(|all| all.values().all(|(_, is_current)| *is_current)).await?;
+            backlogs = self.caught_up(|all| all.values().all(|(_, is_current)| *is_current)).await?;
         }
         let side = |server: &Server| {
             let held = self.held.iter().find(|it| it.server.id == server.id);
-            held.map(|it| self.side(&[it], true)).ok_or_else(|| server.address.clone())
+            let is_behind = backlogs.get(&server.id).is_some_and(|(_, is_current)| !is_current);
+            held.map(|it| Side { is_behind, ..self.side(&[it], true) }).ok_or_else(|| server.address.clone())
         };
         let mut pairs = Vec::new();
         for shard in self.cluster.servers.chunk_by(|a, b| a.shard == b.shard) {

@@ -19,8 +19,8 @@ mod site;
 mod spool;
 
 pub(crate) use report::{Report, RowReport, SideReport, TableReport, Verdict};
-pub(crate) use rules::Pair;
 pub(crate) use rules::filter::Filter;
+pub(crate) use rules::pair::Pair;
 pub(crate) use rules::plan::Options;
 pub(crate) use site::{Reach, Site};
 

@@ -29,6 +29,8 @@ pub(super) struct Side<'a> {
     pub is_routed: bool,
     /// Some other server does not answer or lacks the table, so a query must go on without those that fail to connect.
     pub skips_servers: bool,
+    /// It is a replica that has not caught up. Only a comparison of replicas reads one.
+    pub is_behind: bool,
 }
 
 /// What the parts of a partition on one server show of its inserts and mutations. Merges do not change it.
@@ -118,7 +120,11 @@ impl Side<'_> {
         let mut short = None;
         for _ in 0..COUNTS_MAX {
             let (stored, mut seen) = (self.stored_rows().await?, BTreeMap::new());
-            self.read_words(&count, 2, |words| Ok(_ = seen.insert(words[0], words[1]))).await?;
+            let add = |words: &[u64]| {
+                seen.insert(words[0], words[1]);
+                Ok(())
+            };
+            self.read_words(&count, 2, add).await?;
             short = self.servers.iter().find(|it| seen.get(&it.id) < stored.get(&it.id));
             if short.is_none() {
                 break;
@@ -252,7 +258,15 @@ impl Side<'_> {
             ("readonly", "2"),
             ("cancel_http_readonly_queries_on_client_close", "1"),
         ];
-        let failed = |error| Unknown::from(error).within(&format!("cannot read {}", self.table.shown()));
+        let failed = |error| {
+            // A message about a name that the server does not know repeats the whole query.
+            let Unknown(message) = Unknown::from(error);
+            let (cause, query) = message.split_once(" scope WITH ").unwrap_or((&message, ""));
+            let hint = query.rfind(". Maybe you meant").map_or("", |at| &query[at..]);
+            let cause =
+                if query.is_empty() { cause } else { cause.trim_end_matches(" in").trim_end_matches(". In") };
+            Unknown(format!("cannot read {}: {cause}{hint}", self.table.shown()))
+        };
         self.cluster.session.download(sql, &settings, take).await.map_err(failed)
     }
 

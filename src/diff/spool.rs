@@ -1,7 +1,7 @@
 //! Keeps the hashes of the second read in temporary files, so that the command's memory does not grow with them.
 
-use super::rules::Pair;
 use super::rules::buckets::{FOUND_MAX, Hashed, Total};
+use super::rules::pair::Pair;
 use super::rules::pairing::Found;
 use std::collections::HashMap;
 use std::fs::File;
@@ -32,6 +32,8 @@ struct Surplus {
     key: u64,
     rows: i64,
     floats: f64,
+    /// The left side has such a row, so a further one on the right is a duplicate and not a new row.
+    is_old: bool,
 }
 
 impl Spool {
@@ -60,12 +62,18 @@ impl Spool {
                 let (words, side) = record.as_chunks();
                 let row = Hashed::of(&[words[0], words[1], words[2]].map(u64::from_le_bytes));
                 let sign: i8 = if side == [1] { 1 } else { -1 };
-                let surplus = all.entry(row.row).or_insert(Surplus { key: row.key, rows: 0, floats: 0.0 });
+                let surplus = all.entry(row.row).or_insert(Surplus {
+                    key: row.key,
+                    rows: 0,
+                    floats: 0.0,
+                    is_old: false,
+                });
+                surplus.is_old |= sign > 0;
                 surplus.rows += i64::from(sign);
                 surplus.floats += f64::from(sign) * row.floats;
             }
-            for (row, Surplus { key, rows, floats }) in all.drain() {
-                if (rows != 0 || floats.abs() > 1.0) && !(allows_new_rows && rows < 0) {
+            for (row, Surplus { key, rows, floats, is_old }) in all.drain() {
+                if (rows != 0 || floats.abs() > 1.0) && (is_old || !allows_new_rows) {
                     listing.found.push(Found { key, row, surplus: rows.cmp(&0) });
                 }
             }

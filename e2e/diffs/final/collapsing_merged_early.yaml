@@ -7,7 +7,7 @@
     INSERT INTO merged SELECT * FROM unmerged;
     OPTIMIZE TABLE merged FINAL;
 - diff: $db.unmerged $db.merged
-  exit: 0
+  exit: 3
 - sql: |
     INSERT INTO unmerged VALUES (1, 5, -1);
     INSERT INTO merged VALUES (1, 5, -1);

@@ -160,9 +160,12 @@ fn remarks(table: &TableReport) -> Vec<String> {
         [false, true] => Some("The right side was"),
         [false, false] => None,
     };
-    lines.extend(written.map(|sides| {
-        format!("{sides} written to meanwhile. To compare only rows that no longer change, use --where.")
-    }));
+    let advice = if table.verdict == Verdict::Equal {
+        ""
+    } else {
+        " To compare only rows that no longer change, use --where."
+    };
+    lines.extend(written.map(|sides| format!("{sides} written to meanwhile.{advice}")));
     lines.extend(table.notes.iter().cloned());
     lines
 }

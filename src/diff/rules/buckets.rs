@@ -1,6 +1,6 @@
 //! Adds up the hashes of the rows in each bucket, and chooses the buckets whose rows are listed.
 
-use super::Pair;
+use super::pair::Pair;
 use std::collections::BTreeSet;
 
 /// At most this many differing rows are examined. A changed row is one on each side.

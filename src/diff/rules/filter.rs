@@ -1,6 +1,6 @@
 //! The condition of `--where`, and the partitions that it lets a read leave out.
 
-use super::Pair;
+use super::pair::Pair;
 use super::table::{Column, Table};
 use super::text::{has_outer, rewritten, split};
 use publication_protocol::sql::data_type::{Kind, Type};

@@ -1,6 +1,6 @@
 //! Confirms the rows that the second read has found, and tells a changed row from one that only one side has.
 
-use super::Pair;
+use super::pair::Pair;
 use serde::Deserialize;
 use std::cmp::Ordering;
 use std::collections::BTreeMap;

@@ -1,9 +1,8 @@
 //! Decides how each column of two tables is compared, by which key rows are paired, and which rows a TTL leaves out.
 
-use super::Pair;
 use super::filter::Filter;
+use super::pair::Pair;
 use super::table::{Column, Merging, Table};
-use super::text::reads;
 use super::values::{Types, argument, shown};
 use publication_protocol::sql::data_type::{Kind, Type};
 use publication_protocol::sql::quoting::{identifier, literal};
@@ -117,6 +116,7 @@ impl<'a> Plan<'a> {
             filter: options.filter.as_ref().map(|it| it.for_both(tables, now_seconds)),
             time_column: None,
         };
+        plan.add_key_expressions(&options.ignored_columns);
         if plan.columns.is_empty() && plan.only_on.both().iter().all(|it| it.is_empty()) {
             return Err("no column is left to compare".to_owned());
         }
@@ -132,6 +132,30 @@ impl<'a> Plan<'a> {
         Ok(plan)
     }
 
+    /// Where a key has only `toDate(at)`, a merge keeps the `at` of an arbitrary row. The expression itself is then compared like a column.
+    fn add_key_expressions(&mut self, ignored: &[String]) {
+        for (table, other) in [(self.tables.left, self.tables.right), (self.tables.right, self.tables.left)] {
+            for element in &table.sorting_key {
+                let read = table.columns_in(std::slice::from_ref(element));
+                let is_new = !ignored.contains(element) && self.columns.iter().all(|it| it.name != *element);
+                let is_arbitrary = |it: &&Column| !it.depends_on_time && way(table, it) == Way::Unsure;
+                if is_new
+                    && read.iter().any(is_arbitrary)
+                    && read.iter().all(|it| other.column(&it.name).is_some())
+                {
+                    let plain = table.in_own_zones(element, other);
+                    let value = Value {
+                        hashed: format!("ifNull(toJSONString({plain}), '')"),
+                        shown: shown(&plain, ""),
+                        plain,
+                    };
+                    let values = Pair { left: value.clone(), right: value };
+                    self.columns.push(Compared { name: element.clone(), way: Way::Exact, values });
+                }
+            }
+        }
+    }
+
     fn is_exact(&self, name: &str) -> bool {
         self.columns.iter().any(|it| it.name == name && it.way == Way::Exact)
     }
@@ -140,9 +164,13 @@ impl<'a> Plan<'a> {
     /// because it is unique.
     fn sorting_key(&self) -> Vec<String> {
         let names = self.tables.map(|table| {
-            let mut names =
-                Vec::from_iter(table.columns_in(&table.sorting_key).iter().map(|it| it.name.clone()));
-            names.sort_by_key(|name| table.sorting_key.iter().position(|it| reads(it, name)));
+            let mut names = Vec::new();
+            for element in &table.sorting_key {
+                let read = table.columns_in(std::slice::from_ref(element)).into_iter().map(|it| &it.name);
+                for name in if self.is_exact(element) { vec![element] } else { read.collect() } {
+                    names.extend((!names.contains(name)).then(|| name.clone()));
+                }
+            }
             names
         });
         let is_shared =
@@ -257,6 +285,26 @@ fn way(table: &Table, column: &Column) -> Way {
         (name, Some((_, allowance))) if ADDING.contains(&name) => Way::Rounded(*allowance),
         _ => Way::Unsure,
     }
+}
+
+/// Gives the condition for a row of a SummingMergeTree that the next merge drops, because all its sums are 0. FINAL shows such a row
+/// on some versions. A table that also merges other things than plain numbers gets none.
+pub(super) fn emptied(table: &Table) -> Option<String> {
+    let Merging::Summing(listed) = &table.merging else { return None };
+    let keys = [table.sorting_key.clone(), table.partition_key.clone()].concat();
+    let is_merged = |it: &&Column| it.is_stored() && !table.columns_in(&keys).contains(it);
+    let mut zeros = Vec::new();
+    for column in table.columns.iter().filter(is_merged) {
+        let data_type = Type::parse(&column.data_type);
+        let is_summed = matches!(data_type.kind(), Kind::Integer | Kind::Float | Kind::Decimal)
+            && (listed.is_empty() || listed.contains(&column.name));
+        let is_special = column.is_state() || data_type.aggregate.is_some() || column.name.contains("Map.");
+        if is_special || (is_summed && (data_type.nullable || data_type.name == "Bool")) {
+            return None;
+        }
+        zeros.extend(is_summed.then(|| format!("{} = 0", identifier(&column.name))));
+    }
+    (!zeros.is_empty() && table.hidden_columns.is_empty()).then(|| zeros.join(" AND "))
 }
 
 /// Gives an aggregate function's name in lower case, without its parameters and the [`COMBINATORS`].

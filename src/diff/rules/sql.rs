@@ -1,7 +1,7 @@
 //! The queries with which one side hashes its rows. Each is a [`Select`], to which the side adds its servers and its settings.
 
-use super::Pair;
-use super::plan::{Compared, Plan, Value, Way};
+use super::pair::Pair;
+use super::plan::{Compared, Plan, Value, Way, emptied};
 use publication_protocol::sql::data_type::{Kind, Type};
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::identifier;
@@ -103,9 +103,11 @@ impl<'a> Queries<'a> {
     }
 
     /// Gives the words of a `pairing::Balance` for each of these keys, and for all other keys together. It reads without FINAL.
-    pub(in crate::diff) fn balances(self, signs: Pair<&str>, keys: &[u64]) -> Select {
+    /// A cancelling row need not repeat the values of its row, so only the sums without values last through every merge.
+    pub(in crate::diff) fn balances(self, signs: Pair<&str>, keys: &[u64], with_values: bool) -> Select {
         let sign = format!("toInt64({})", identifier(self.own(signs)));
         let others = self.plan.columns.iter().filter(|it| !signs.both().contains(&&it.name.as_str()));
+        let others = others.filter(|it| with_values || self.plan.key.contains(&it.name));
         let row = hash(others.map(|it| self.value(it).hashed.as_str()));
         let columns = vec![
             format!("if({}, __key, 0) AS __balanced", is_among("__key", keys)),
@@ -146,6 +148,7 @@ impl<'a> Queries<'a> {
                 .filter
                 .iter()
                 .flat_map(|it| it.conditions(table, &qualified(&table.name)))
+                .chain(emptied(table).map(|it| format!("identity(NOT ({it}))")))
                 .collect(),
             ..Select::default()
         }

@@ -130,6 +130,14 @@ fn text(value: &str, own: &Type, other: &Type) -> String {
         "Bool" if matches!(other.kind(), Kind::Integer | Kind::Float | Kind::Decimal) => {
             format!("toString(toUInt8({value}))")
         }
+        "IPv4" if other.name == "IPv6" => format!("toString(toIPv6({value}))"),
+        // The text of a very small or very large float has an exponent, and that of an exact number never has.
+        _ if own.kind() == Kind::Float && matches!(other.kind(), Kind::Integer | Kind::Decimal) => {
+            let text = format!("toString(if({value} = 0, 0, {value}))");
+            format!(
+                "if(position({text}, 'e') > 0 AND abs({value}) > 1e-20, ifNull(toString(toDecimal256OrNull({text}, 38)), {text}), {text})"
+            )
+        }
         _ if own.kind() == Kind::Float => format!("toString(if({value} = 0, 0, {value}))"),
         _ => format!("toString({value})"),
     }
