@@ -122,13 +122,13 @@ impl Comparison<'_> {
         match (closer, unsteady) {
             (Closer::Different, None) => self.report.differs(),
             (Closer::Different, Some(why)) => {
-                self.report.cannot_tell(Unknown(format!("rows differ, but {why}. {NARROW}")))
+                self.report.cannot_tell(Unknown(format!("rows differ, but {why}. {NARROW}")));
             }
             (Closer::Unfinished, _) if self.options.allows_new_rows && selection.is_partial => {
                 self.report.cannot_tell(Unknown(format!(
                     "the new rows are spread among more than {} million others. Leave them out with --where",
                     LISTED_MAX / 1_000_000
-                )))
+                )));
             }
             (Closer::Unfinished, _) => {
                 self.report.cannot_tell(Unknown(format!("too many rows seemed to differ for a closer look, and the examined ones did not. {NARROW}")));
@@ -153,6 +153,10 @@ impl Comparison<'_> {
         if self.options.filter.is_some() && buckets.both().iter().all(|it| it.rows() + it.expiring == 0) {
             self.report.notes.push("No row of either side meets --where.".to_owned());
         }
+        let has = |name: &&String| {
+            self.plan.tables.both().iter().any(|it| it.columns.iter().any(|column| column.name == **name))
+        };
+        self.report.ignored_columns = self.options.ignored_columns.iter().filter(has).cloned().collect();
         let behind = self.sides.both().into_iter().filter(|it| it.is_behind).flat_map(|it| &it.servers);
         self.report.notes.extend(
             behind.map(|it| {
@@ -271,7 +275,7 @@ impl Comparison<'_> {
             .at_once(async |(side, queries)| {
                 let mut groups = Groups::default();
                 side.rows(queries.groups(&rows, keys, self.options.shown_rows > 0), |group| {
-                    groups.add(group)
+                    groups.add(group);
                 })
                 .await?;
                 Ok(groups)

@@ -48,6 +48,7 @@ pub(crate) struct TableReport {
     pub key: Vec<String>,
     /// Each column has the number of rows in which it has changed.
     pub changed_columns: BTreeMap<String, u64>,
+    pub ignored_columns: Vec<String>,
     pub could_not_tell: Vec<String>,
     pub notes: Vec<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]

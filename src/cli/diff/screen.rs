@@ -147,6 +147,9 @@ fn remarks(table: &TableReport) -> Vec<String> {
     if table.verdict != Verdict::Equal && table.new_rows > 0 {
         lines.push(format!("Allowed: {} that only the right side has.", rows(table.new_rows)));
     }
+    if !table.ignored_columns.is_empty() {
+        lines.push(format!("Not compared: the values of {}.", table.ignored_columns.join(", ")));
+    }
     let (left, right) = (table.left.rows_expiring, table.right.rows_expiring);
     if left + right > 0 {
         lines.push(format!(

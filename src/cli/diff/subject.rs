@@ -58,7 +58,7 @@ pub(super) fn of(args: &Args) -> Result<Subject, String> {
         (Some(name), Name::Database(database) | Name::Table(TableName { database, .. }))
             if has_other && !name.is_empty() =>
         {
-            database.clone_from(name)
+            database.clone_from(name);
         }
         (name, _) if is_typed("CLICKHOUSE_FROM_DATABASE", name.as_ref()) => {
             return Err("--from-database needs --from-url".to_owned());

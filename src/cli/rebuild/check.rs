@@ -31,6 +31,8 @@ pub(super) fn advice(object: &TableRebuild, status: &TableRebuildStatus) -> Opti
     Some(if status.copies.is_empty() {
         format!("\nTo check the rows: {command}")
     } else {
-        format!("\nTo check the rows, run this with the URL of each server: {command} --local")
+        format!(
+            "\nTo list the rows of a copy that the table lacks, or that another copy has replaced, run this with each server's URL: {command} --local"
+        )
     })
 }

@@ -101,7 +101,7 @@ async fn list(args: &mut Args, kube: &Kube, database: &str) -> Result<Vec<Separa
     if !listing.uneven.is_empty() {
         let names = listing.uneven.join(", ");
         note(&format!(
-            "Warning: some servers lack {names}. Create them there before clients use those servers."
+            "Warning: some servers lack {names}. Before clients use those servers, create them there, or drop them everywhere if a migration has dropped them."
         ));
     }
     Ok(listing.separate)

@@ -47,7 +47,7 @@ async fn one(
     let paths: Vec<(String, String, String)> = stack.rows()?;
     // The read of the parts has left no rows here.
     stack.rows::<()>()?;
-    let mutations: Vec<(String, String, u8, u64, (String, u32))> = stack.rows()?;
+    let mutations = stack.rows::<(String, String, u8, u64, (String, u32))>()?;
     let detached: Vec<(String, String, String)> = stack.rows()?;
     let table = |(database, name, uuid, engine, engine_full, create_query): (String, String, _, _, _, _)| {
         let is_own = |of: &String, table: &String| *of == database && *table == name;

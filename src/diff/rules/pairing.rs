@@ -96,13 +96,13 @@ impl<'a> Pairing<'a> {
             totals = totals.zip(counts).map(|(total, more)| total + more);
             match (counts.left.cmp(&counts.right), rows.left, rows.right) {
                 (Ordering::Greater, Some(left), _) if row.surplus.is_gt() => {
-                    lone.left.push((left, counts.left - counts.right))
+                    lone.left.push((left, counts.left - counts.right));
                 }
                 (Ordering::Less, _, Some(right)) if row.surplus.is_lt() => {
-                    lone.right.push((right, counts.right - counts.left))
+                    lone.right.push((right, counts.right - counts.left));
                 }
                 (Ordering::Equal, Some(left), Some(right)) if row.surplus.is_eq() => {
-                    self.add_changed(key, left, right, 1)
+                    self.add_changed(key, left, right, 1);
                 }
                 _ => self.has_vanished = true,
             }

@@ -147,8 +147,7 @@ pub async fn shrinking(s: &mut Stage) -> Result<()> {
     let checks = json!([{"name": "size", "maxShrinkPercent": 10}]);
     s.rebuild(json!({"replicate": {}, "candidate": null, "checks": checks})).await?;
     counting.reached(1, LONG).await?;
-    let copying =
-        Rule::new(Fault::HoldRequest).containing(&format!("INSERT INTO `{}`.`events__", s.database));
+    let copying = Rule::new(Fault::HoldRequest).containing(format!("INSERT INTO `{}`.`events__", s.database));
     let copying = s.env.rule(copying.lasting())?;
     s.on_member(1, "INSERT INTO {db}.events SELECT number FROM numbers(300, 700)").await?;
     counting.release();
