@@ -274,7 +274,10 @@ impl Side<'_> {
         let Select { with, columns, is_final, mut conditions, group_by } = select;
         let ids = Vec::from_iter(servers.iter().map(|it| it.id));
         if self.is_routed {
-            conditions.insert(0, format!("has(CAST({ids:?}, 'Array(UInt64)'), {SERVER})"));
+            // The test costs a twentieth of a read.
+            if ids.len() < self.cluster.servers.len() + self.cluster.silent.len() {
+                conditions.insert(0, format!("has(CAST({ids:?}, 'Array(UInt64)'), {SERVER})"));
+            }
         } else if self.table.storage != Storage::Elsewhere {
             let elsewhere = "'the URL leads to several servers. Use that of one'";
             conditions.insert(

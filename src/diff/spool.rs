@@ -3,11 +3,11 @@
 use super::rules::buckets::{FOUND_MAX, Hashed, Total};
 use super::rules::pair::Pair;
 use super::rules::pairing::Found;
-use std::collections::HashMap;
+use std::collections::{BinaryHeap, HashMap};
 use std::fs::File;
 use std::io::{BufRead, BufReader, BufWriter, Read, Result, Seek, Write};
 
-/// The hashes of one file are compared in memory, where this many take about 50 MiB.
+/// The hashes of one file are compared in memory, where this many take 41 MiB.
 const ROWS_PER_FILE: u64 = 900_000;
 /// A record has the three words of a hashed row, and one byte for its side.
 const RECORD_BYTES: usize = 25;
@@ -19,7 +19,6 @@ pub(super) struct Spool {
 }
 
 /// What the second read has found.
-#[derive(Default)]
 pub(super) struct Listing {
     /// They are ordered by key.
     pub found: Vec<Found>,
@@ -52,7 +51,10 @@ impl Spool {
     }
 
     pub(super) fn compare(self, allows_new_rows: bool) -> Result<Listing> {
-        let (mut listing, mut all) = (Listing::default(), HashMap::<u64, Surplus>::new());
+        // A map that grows needs half as much again for a moment.
+        let rows = (self.totals.left.rows + self.totals.right.rows).min(ROWS_PER_FILE);
+        let mut all = HashMap::<u64, Surplus>::with_capacity(rows as usize);
+        let (mut lowest, mut is_partial) = (BinaryHeap::new(), false);
         for file in self.files {
             let mut file = BufReader::new(file.into_inner()?);
             file.rewind()?;
@@ -74,13 +76,11 @@ impl Spool {
             }
             for (row, Surplus { key, rows, floats, is_old }) in all.drain() {
                 if (rows != 0 || floats.abs() > 1.0) && (is_old || !allows_new_rows) {
-                    listing.found.push(Found { key, row, surplus: rows.cmp(&0) });
+                    lowest.push(Found { key, row, surplus: rows.cmp(&0) });
+                    is_partial |= lowest.len() > FOUND_MAX && lowest.pop().is_some();
                 }
             }
-            listing.found.sort_unstable();
-            listing.is_partial |= listing.found.len() > FOUND_MAX;
-            listing.found.truncate(FOUND_MAX);
         }
-        Ok(listing)
+        Ok(Listing { found: lowest.into_sorted_vec(), is_partial })
     }
 }

@@ -104,6 +104,7 @@ async fn compare(env: &Environment, name: &str, shape: Shape, rows: u64) -> Resu
 
 struct Run {
     wall: Duration,
+    /// It is sampled, and leaves out the program's file.
     peak_mib: f64,
 }
 
@@ -124,7 +125,7 @@ async fn diff(env: &Environment, arguments: &[&str], expected: &Value) -> Result
     let output = loop {
         tokio::select! {
             output = &mut ended => break output.context("diff")?,
-            () = tokio::time::sleep(Duration::from_millis(20)) => peak_mib = memory(pid, "VmHWM:").unwrap_or(peak_mib),
+            () = tokio::time::sleep(Duration::from_millis(20)) => peak_mib = memory(pid, "RssAnon:").unwrap_or(0.0).max(peak_mib),
         }
     };
     let wall = begun.elapsed();
