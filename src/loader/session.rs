@@ -344,7 +344,7 @@ impl Session {
             if self.pins.get().is_some() {
                 break;
             }
-            let settings = [&[CANARY, ("extremes", "0")], pins].concat();
+            let settings = [&[CANARY, ("extremes", "0"), ("additional_result_filter", "")], pins].concat();
             match self.post(text(&test), &settings).await? {
                 Ok(answer) if answer.trim() == "1" => _ = self.pins.set(pins),
                 Ok(answer) if answer.trim() == "0" => {

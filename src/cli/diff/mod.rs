@@ -192,6 +192,8 @@ async fn compare(
     let sites = Vec::from_iter(other.iter().chain([&own]));
     tokio::select! {
         report = diff::run(Pair { left: sites[0], right: &own }, subject, &options, &begins) => Ok(report),
+        // The servers end the reads when their connections close.
+        Ok(()) = tokio::signal::ctrl_c() => Err(Unknown("interrupted".to_owned())),
         never = show_progress(&sites, &step) => match never {},
     }
 }

@@ -75,8 +75,14 @@ pub async fn play(db: Database, seed: u64) -> Result<()> {
     };
     if rng.random_bool(0.2) {
         line += " --allow-new-rows";
-        planted.new_rows = planted.differences.iter().filter(|it| it.left.is_none()).count();
-        planted.differences.retain(|it| it.left.is_some());
+        // A further copy of an old row is not new.
+        let old = BTreeSet::from_iter(&sides[0]);
+        let copies = BTreeSet::from_iter(
+            sides[1].iter().filter(|it| old.contains(it)).map(|it| Some((it.id, it.hits))),
+        );
+        let all = planted.differences.len();
+        planted.differences.retain(|it| it.left.is_some() || copies.contains(&it.right));
+        planted.new_rows = all - planted.differences.len();
     }
     let definitions = tables.each_ref().map(|table| table.definition(db.version)).join("\n");
     check(&db, &line, &planted).await.context(format!("DIFF_SEEDS={seed}\n{definitions}\n"))
