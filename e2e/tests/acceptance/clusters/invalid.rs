@@ -140,7 +140,7 @@ async fn references(s: &Stage) -> Result<Vec<Bad>> {
             s,
             "unknown-cluster",
             "UNSUPPORTED_TOPOLOGY",
-            "no replica has the cluster nope in system.clusters; check clusterName and remote_servers",
+            "no replica has the cluster nope in system.clusters; check clusterName and remote_servers. If the cluster was renamed, keep this name there beside the new one",
             |spec| spec["clusterName"] = "nope".into(),
         ),
     ])
