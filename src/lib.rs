@@ -12,6 +12,7 @@ mod cluster_access;
 pub mod controller;
 mod diff;
 mod environment;
+mod import;
 mod kubernetes;
 mod loader;
 #[doc(hidden)]

@@ -147,6 +147,7 @@ fn operator_folders_import_only_earlier_ones() {
         "controller",
         "loader",
         "diff",
+        "import",
         "cli",
     ];
     assert_order("src", "crate::", &order);
@@ -214,7 +215,7 @@ fn controllers_import_only_earlier_ones() {
 fn files_of_the_command_line_import_only_earlier_ones() {
     let helpers = "failure called help printed colour output exit confirm text proxy access target named clusters installer \
                    offenders password grant_statement request_grants workload rules words remote_plan display submit completion_args";
-    let commands = "run explain plan inspect adjudicate repair receipt grants doctor init placement publish diff history rebuild \
+    let commands = "run explain plan inspect adjudicate repair receipt grants doctor init placement publish diff import history rebuild \
                     approve status tables prune";
     // `completion` reads the other commands from the parser.
     let order = [helpers, commands, "parser completion"].join(" ");

@@ -57,6 +57,9 @@ pub(crate) const COPIED_FROM_ANNOTATION: &str = "clickhouse.dpone.dev/copied-fro
 /// Annotation on a `ClusterPublication`: the rows that the whole table will have, as `publish` counted them.
 pub(crate) const TABLE_ROWS_ANNOTATION: &str = "clickhouse.dpone.dev/table-rows";
 
+/// `import` puts this on a publication. It is a digest of the source table's last writes.
+pub(crate) const IMPORTED_FROM_ANNOTATION: &str = "clickhouse.dpone.dev/imported-from";
+
 /// Annotation on a `ClusterPublication`: a new value asks for a reconcile now, and for one retry of a failed DROP.
 /// `status.lastHandledRequestedAt` acknowledges it.
 pub const REQUESTED_AT_ANNOTATION: &str = "clickhouse.dpone.dev/requestedAt";

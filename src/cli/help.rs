@@ -9,6 +9,7 @@ pub(super) const FOR_AUTHORS: &[&str] = &[
     "backfill",
     "rebalance",
     "replicate",
+    "import",
     "rollback",
     "tables",
     "history",
@@ -55,6 +56,11 @@ const REPLICATE: &[(&str, &str)] = &[
     ("Give every replica the rows of all copies. With only a database, do so for all its tables", ""),
 ];
 
+const IMPORT: &[(&str, &str)] = &[
+    ("Show what would be created, copied and refused", "--dry-run"),
+    ("Copy while the application runs. Repeat it at any time", ""),
+    ("Catch up, have the writers stopped, copy the rest, and publish", "--finish"),
+];
 const DIFF: &[(&str, &str)] = &[
     ("Compare two tables", "shop.events_v2"),
     ("Check a rebuild under inserts against the old table", "--retained --allow-new-rows"),
@@ -92,6 +98,7 @@ pub(super) fn arranged(command: Command, called: Called) -> Command {
             "backfill" => with_examples(one, "shop.daily -n shop", BACKFILL),
             "rebalance" => with_examples(one, "shop.events -n shop", REBALANCE),
             "replicate" => with_examples(one, "shop.events -n shop", REPLICATE),
+            "import" => with_examples(one, "shop -n shop --from-url https://old:8443", IMPORT),
             "diff" => with_examples(one, "shop.events", DIFF),
             _ => one,
         })
@@ -116,7 +123,7 @@ mod tests {
     #[test]
     fn every_example_is_a_valid_command_line() {
         let command = Called::Operator.command();
-        for name in ["publish", "rebuild", "backfill", "rebalance", "replicate", "diff"] {
+        for name in ["publish", "rebuild", "backfill", "rebalance", "replicate", "import", "diff"] {
             let text = command.find_subcommand(name).unwrap().get_long_about().unwrap().to_string();
             for example in text.split("\n  # ").skip(1) {
                 let line = example.split_once('\n').unwrap().1;

@@ -1,6 +1,6 @@
 //! This folder is the command line. `parser` lists the commands, and this file runs the one that was typed.
 //!
-//! The commands are `adjudicate`, `approve`, `completion`, `diff`, `doctor`, `explain`, `grants`, `history` (with rollback), `init`,
+//! The commands are `adjudicate`, `approve`, `completion`, `diff`, `doctor`, `explain`, `grants`, `history` (with rollback), `import`, `init`,
 //! `inspect`, `placement` (reclaim), `plan`, `prune`, `publish`, `rebuild` (with backfill, rebalance and replicate), `receipt`, `repair`,
 //! `run`, `status` and `tables`.
 //!
@@ -27,6 +27,7 @@ mod grant_statement;
 pub mod grants;
 mod help;
 mod history;
+mod import;
 mod init;
 pub mod inspect;
 mod installer;
@@ -116,6 +117,7 @@ pub fn main(cli: Cli) -> ExitCode {
         Command::Backfill(args) => return Task::Backfill.main(*args),
         Command::Rebalance(args) => return Task::Rebalance.main(*args),
         Command::Replicate(args) => return Task::Replicate.main(*args),
+        Command::Import(args) => return import::main(&args),
         Command::Diff(args) => return diff::main(&args),
         Command::Plan(args) => return plan::main(&args),
         Command::Status(args) => return status::main(&args),

@@ -4,8 +4,8 @@ use super::access::Access;
 use super::called::Called;
 use super::rebuild::tasks::Task;
 use super::{
-    adjudicate, approve, completion_args, diff, doctor, explain, grants, help, history, init, inspect,
-    placement, plan, prune, publish, rebuild, receipt, repair, run, status, submit, tables,
+    adjudicate, approve, completion_args, diff, doctor, explain, grants, help, history, import, init,
+    inspect, placement, plan, prune, publish, rebuild, receipt, repair, run, status, submit, tables,
 };
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use std::ffi::OsString;
@@ -61,6 +61,9 @@ pub(super) enum Command {
     /// Turn the plain copies of a table, or of a database's tables, into one replicated table, while clients insert.
     #[command(after_help = Task::Replicate.exit_codes(), mut_args = |arg| Task::Replicate.option(arg))]
     Replicate(Box<rebuild::Args>),
+    /// Move a database from another cluster while its application runs, compare every row, and publish it.
+    #[command(after_help = import::EXIT_CODES, mut_args = import::option)]
+    Import(Box<import::Args>),
     /// Check whether two tables or databases have the same rows, and show those that differ. Read-only. Needs no Kubernetes.
     #[command(after_help = diff::EXIT_CODES, mut_args = diff::option)]
     Diff(Box<diff::Args>),

@@ -1,10 +1,11 @@
 //! The servers over which a table is spread. Every query goes to one URL, whose server passes it on to the others.
 
+use super::Result;
 use super::rules::clusters::Member;
 use super::rules::policies::Policy;
 use super::rules::sql::SERVER;
 use super::settings::{self, FIRST};
-use super::{Result, Unknown};
+use crate::loader::Error::{self, Refused, Unavailable};
 use crate::loader::Session;
 use publication_protocol::sql::quoting::literal;
 use serde::Deserialize;
@@ -19,7 +20,7 @@ const POLICIES: &str = "WITH arrayPushBack(enabledRoles(), currentUser()) AS nam
     WHERE (apply_to_all OR hasAny(apply_to_list, names)) AND NOT hasAny(apply_to_except, names)";
 
 #[derive(Debug, Clone)]
-pub(super) struct Server {
+pub(crate) struct Server {
     pub id: u64,
     /// It is HOST:PORT, as `system.clusters` has it.
     pub address: String,
@@ -37,17 +38,17 @@ struct Facts {
     settings: BTreeSet<String>,
 }
 
-pub(super) struct Cluster {
+pub(crate) struct Cluster {
     pub session: Rc<Session>,
     /// Without a name, it is only the server of the URL.
     pub name: Option<String>,
     /// These have answered, and are ordered by shard and replica.
     pub servers: Vec<Server>,
-    pub silent: Vec<Member>,
+    pub(super) silent: Vec<Member>,
     /// It is the SETTINGS clause of every query, without that word.
     pub settings: String,
     /// It is none if the login may not list them.
-    pub policies: Option<BTreeMap<u64, Vec<Policy>>>,
+    pub(super) policies: Option<BTreeMap<u64, Vec<Policy>>>,
 }
 
 impl Cluster {
@@ -71,7 +72,7 @@ impl Cluster {
              FROM system.settings WHERE name IN ({})",
             settings::names()
         );
-        let unreached = |unknown: Unknown| match &cluster.name {
+        let unreached = |unknown: Error| match &cluster.name {
             Some(name) => unknown.within(&format!(
                 "cannot ask the servers of the cluster {name}, each of which needs your login and its grants"
             )),
@@ -96,7 +97,7 @@ impl Cluster {
                     .iter()
                     .position(|it| Some(&Place { shard: it.shard, replica: it.replica }) == place);
                 let lost = || {
-                    Unknown(format!(
+                    Refused(format!(
                         "{address} does not find itself in the cluster {name}, or has another place in it"
                     ))
                 };
@@ -114,6 +115,11 @@ impl Cluster {
         Ok(cluster)
     }
 
+    /// Fails if a server did not answer at the start.
+    pub(crate) fn check_is_whole(&self) -> Result<()> {
+        self.silent.first().map_or(Ok(()), |it| Err(Unavailable(format!("{} does not answer", it.address))))
+    }
+
     async fn places(&self) -> Result<BTreeMap<u64, Vec<Place>>> {
         let Some(name) = &self.name else { return Ok(BTreeMap::new()) };
         let select = "SELECT shard_num AS shard, replica_num AS replica FROM system.clusters WHERE is_local AND cluster =";
@@ -121,7 +127,7 @@ impl Cluster {
     }
 
     /// Runs a small query on each server, and gives the rows by the server's id. It fails unless all of `servers` answer.
-    pub(super) async fn ask<T: DeserializeOwned>(&self, select: &str) -> Result<BTreeMap<u64, Vec<T>>> {
+    pub(crate) async fn ask<T: DeserializeOwned>(&self, select: &str) -> Result<BTreeMap<u64, Vec<T>>> {
         /// A server gives one such row even if it has nothing to say, so a server that was skipped shows.
         #[derive(Deserialize)]
         struct Answer {
@@ -143,12 +149,14 @@ impl Cluster {
             let rows: serde_json::Result<Vec<T>> = rows.iter().map(|row| serde_json::from_str(row)).collect();
             answers.insert(
                 id,
-                rows.map_err(|error| Unknown(format!("a server's answer cannot be read: {error}")))?,
+                rows.map_err(|error| Refused(format!("a server's answer cannot be read: {error}")))?,
             );
         }
         match self.servers.iter().find(|it| !answers.contains_key(&it.id)) {
-            Some(gone) if self.name.is_some() => Err(Unknown(format!("{} no longer answers", gone.address))),
-            Some(gone) => Err(Unknown(format!(
+            Some(gone) if self.name.is_some() => {
+                Err(Unavailable(format!("{} no longer answers", gone.address)))
+            }
+            Some(gone) => Err(Refused(format!(
                 "the URL no longer leads to {}. Use the URL of one server",
                 gone.address
             ))),

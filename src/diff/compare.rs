@@ -1,5 +1,6 @@
 //! Compares two sides in at most three reads of each: the buckets, the hashes in the buckets that differ, and the rows with those hashes.
 
+use super::Result;
 use super::report::{RowReport, SideReport, TableReport, Verdict};
 use super::rules::buckets::{Buckets, Hashed, LISTED_MAX, Selection};
 use super::rules::pair::Pair;
@@ -8,12 +9,12 @@ use super::rules::plan::{Options, Plan, Way};
 use super::rules::sql::Queries;
 use super::side::{Partition, Side};
 use super::spool::{Listing, Spool};
-use super::{Result, Unknown};
+use crate::loader::Error::Refused;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 /// Rows that both TTLs expire within this time are left out.
-const EXPIRY_SECONDS: u64 = 3_600;
+pub(super) const EXPIRY_SECONDS: u64 = 3_600;
 const NARROW: &str = "Compare rows that no longer change, with --where";
 
 /// Gives the report of two tables, or of one table on two replicas.
@@ -29,12 +30,12 @@ pub(super) async fn compare(
     );
     let tables = sides.each().map(|it| &it.table);
     let plan =
-        prepared.and_then(|_| Plan::of(tables, options, sides.right.site.now_seconds()).map_err(Unknown));
+        prepared.and_then(|_| Plan::of(tables, options, sides.right.site.now_seconds()).map_err(Refused));
     let compared = match &plan {
         Ok(plan) => Comparison { sides: &sides, plan, options, tell, report: &mut report }.run().await,
         Err(unknown) => Err(unknown.clone()),
     };
-    compared.unwrap_or_else(|unknown| report.cannot_tell(unknown));
+    compared.unwrap_or_else(|unknown| report.cannot_tell(&unknown));
     report
 }
 
@@ -71,7 +72,7 @@ impl Comparison<'_> {
         if left.table.name == right.table.name
             && left.servers.iter().map(|it| it.id).eq(right.servers.iter().map(|it| it.id))
         {
-            return Err(Unknown("both sides are one and the same table".to_owned()));
+            return Err(Refused("both sides are one and the same table".to_owned()));
         }
         self.report.key.clone_from(&self.plan.key);
         (self.report.left.own_columns, self.report.right.own_columns) =
@@ -81,7 +82,7 @@ impl Comparison<'_> {
         }
         if !self.plan.hidden.is_empty() {
             let names = self.plan.hidden.join(", ");
-            self.report.cannot_tell(Unknown(format!(
+            self.report.cannot_tell(&Refused(format!(
                 "your login may not read these columns: {names}. Grant SELECT on them, or use --ignore-column"
             )));
         }
@@ -102,7 +103,7 @@ impl Comparison<'_> {
         if closer == Closer::Vanished && !self.only_gained_rows(&before, &after) {
             buckets = self.buckets().await?;
             if !Selection::of(&buckets, false).is_empty() {
-                return Err(Unknown(format!(
+                return Err(Refused(format!(
                     "other rows differ in each read, so the tables or their values keep changing. {NARROW}"
                 )));
             }
@@ -122,16 +123,16 @@ impl Comparison<'_> {
         match (closer, unsteady) {
             (Closer::Different, None) => self.report.differs(),
             (Closer::Different, Some(why)) => {
-                self.report.cannot_tell(Unknown(format!("rows differ, but {why}. {NARROW}")));
+                self.report.cannot_tell(&Refused(format!("rows differ, but {why}. {NARROW}")));
             }
             (Closer::Unfinished, _) if self.options.allows_new_rows && selection.is_partial => {
-                self.report.cannot_tell(Unknown(format!(
+                self.report.cannot_tell(&Refused(format!(
                     "the new rows are spread among more than {} million others. Leave them out with --where",
                     LISTED_MAX / 1_000_000
                 )));
             }
             (Closer::Unfinished, _) => {
-                self.report.cannot_tell(Unknown(format!("too many rows seemed to differ for a closer look, and the examined ones did not. {NARROW}")));
+                self.report.cannot_tell(&Refused(format!("too many rows seemed to differ for a closer look, and the examined ones did not. {NARROW}")));
             }
             (Closer::Equal | Closer::Vanished, _) => {}
         }
@@ -141,7 +142,7 @@ impl Comparison<'_> {
         let names =
             Vec::from_iter(unsure.filter(|(_, (left, right))| left != right).map(|(it, _)| it.name.as_str()));
         if !names.is_empty() {
-            self.report.cannot_tell(Unknown(format!(
+            self.report.cannot_tell(&Refused(format!(
                 "these columns may differ, but their values depend on the order of merges or on the time of the read: {}. --ignore-column leaves one out",
                 names.join(", ")
             )));
@@ -246,7 +247,7 @@ impl Comparison<'_> {
     async fn hashes(&self, buckets: &Pair<Buckets>, selection: &Selection) -> Result<(Listing, bool)> {
         (self.tell)("finding the rows that differ");
         let no_room = |error: std::io::Error| {
-            Unknown(format!("cannot use a temporary file: {error}. Set TMPDIR to a folder with room"))
+            Refused(format!("cannot use a temporary file: {error}. Set TMPDIR to a folder with room"))
         };
         let spool = RefCell::new(Spool::for_rows(selection.rows).map_err(no_room)?);
         let read = async |((side, queries), is_left): ((&Side<'_>, Queries<'_>), bool)| {
@@ -304,7 +305,7 @@ impl Comparison<'_> {
         if left == right {
             return Ok(());
         }
-        Err(Unknown(format!(
+        Err(Refused(format!(
             "FINAL shows the same rows, but some keys have other sums of signs, which a merge may change. The sums of all signs are {} and {}. --no-final shows the stored rows",
             left.of(0).0.cast_signed(),
             right.of(0).0.cast_signed()

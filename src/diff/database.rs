@@ -1,8 +1,9 @@
 //! Lists the tables of a database that store rows, and the old tables that a target has retained.
 
+use super::Result;
 use super::rules::table::{Storage, inner_names};
 use super::site::Site;
-use super::{Result, Unknown};
+use crate::loader::Error::Refused;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::literal;
 use publication_protocol::types::identity::{RETIRED_INFIX, is_derived};
@@ -37,7 +38,7 @@ pub(super) async fn contents(site: &Site, database: &str) -> Result<Contents> {
         ))
         .await?;
     if exists.values().all(Vec::is_empty) {
-        return Err(Unknown(format!(
+        return Err(Refused(format!(
             "{} has no database {database}. Write a table as DATABASE.TABLE",
             cluster.session.label()
         )));
@@ -68,11 +69,11 @@ pub(super) async fn retained(site: &Site, target: &TableName) -> Result<TableNam
     let mut names = BTreeSet::from_iter(all.into_values().flatten().map(|it| it.name));
     if names.len() > 1 {
         let listed = Vec::from_iter(names.iter().map(|it| format!("{database}.{it}"))).join(", ");
-        return Err(Unknown(format!(
+        return Err(Refused(format!(
             "several old tables are retained: {listed}. Name one of them before the live table. `history` tells which is which"
         )));
     }
-    let none = || Unknown(format!("no table {database}.{prefix}* is retained, or your login may not see it"));
+    let none = || Refused(format!("no table {database}.{prefix}* is retained, or your login may not see it"));
     Ok(TableName { database: database.clone(), table: names.pop_first().ok_or_else(none)? })
 }
 

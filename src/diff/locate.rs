@@ -1,12 +1,13 @@
 //! Finds the servers that have a table, and chooses one for each shard.
 
+use super::Result;
 use super::cluster::{Cluster, Server};
 use super::rules::pair::Pair;
 use super::rules::table::{Column, Listed, Storage, Table, inner_names};
 use super::side::Side;
 use super::site::Site;
-use super::{Result, Unknown};
 use crate::loader::Backlog;
+use crate::loader::Error::Refused;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::literal;
 use std::collections::{BTreeMap, BTreeSet};
@@ -49,7 +50,7 @@ impl<'a> Located<'a> {
                 None => return Ok(Some(Self { site, held: held(&cluster, &name, listed).await?, cluster })),
             }
         }
-        Err(Unknown(format!(
+        Err(Refused(format!(
             "{}.{} leads to further tables. Name the one that stores the rows",
             name.database, name.table
         )))
@@ -79,7 +80,7 @@ impl<'a> Located<'a> {
         let own = self.own()?;
         match table.storage {
             Storage::Queue => {
-                return Err(Unknown(format!("{shown} is a queue, and a read would take its messages away")));
+                return Err(Refused(format!("{shown} is a queue, and a read would take its messages away")));
             }
             Storage::Keeper | Storage::Elsewhere => return Ok(self.side(&[own], false)),
             Storage::MergeTree | Storage::OtherEngine if self.site.reach.is_local => {
@@ -90,7 +91,7 @@ impl<'a> Located<'a> {
         let is_replicated = self.held.iter().all(|it| it.table.is_replicated);
         let has_replica = |shard: u32| is_replicated && self.held.iter().any(|it| it.server.shard == shard);
         if let Some(silent) = self.cluster.silent.iter().find(|it| !has_replica(it.shard)) {
-            return Err(Unknown(format!(
+            return Err(Refused(format!(
                 "{} of shard {} does not answer, and may have rows of {shown}",
                 silent.address, silent.shard
             )));
@@ -102,7 +103,7 @@ impl<'a> Located<'a> {
         };
         if let Some(other) = chosen.iter().find(|it| !it.table.is_like(&chosen[0].table)) {
             let addresses = [chosen[0], other].map(|it| it.server.address.as_str()).join(" and ");
-            return Err(Unknown(format!(
+            return Err(Refused(format!(
                 "{shown} has other columns, keys or engines on {addresses}. Compare each with --local"
             )));
         }
@@ -113,11 +114,9 @@ impl<'a> Located<'a> {
     pub(super) async fn replicas(&self) -> Result<Vec<Pair<std::result::Result<Side<'a>, String>>>> {
         let shown = self.table().shown();
         if !self.table().storage.has_rows() {
-            return Err(Unknown(format!("{shown} stores no rows. Name a table that does")));
+            return Err(Refused(format!("{shown} stores no rows. Name a table that does")));
         }
-        if let Some(silent) = self.cluster.silent.first() {
-            return Err(Unknown(format!("{} does not answer", silent.address)));
-        }
+        self.cluster.check_is_whole()?;
         self.own()?;
         // A replica that is only a moment behind is not different. One that stays behind is.
         let mut backlogs = BTreeMap::new();
@@ -140,7 +139,7 @@ impl<'a> Located<'a> {
             );
         }
         if pairs.is_empty() {
-            return Err(Unknown(format!(
+            return Err(Refused(format!(
                 "no shard that has {shown} has a second replica in system.clusters"
             )));
         }
@@ -151,7 +150,7 @@ impl<'a> Located<'a> {
     fn own(&self) -> Result<&Held> {
         self.held.iter().find(|it| it.server.is_own).ok_or_else(|| {
             let (shown, holder) = (self.table().shown(), &self.held[0].server.address);
-            Unknown(format!("the server of the URL does not have {shown}. Use the URL of one that does, such as that of {holder}"))
+            Refused(format!("the server of the URL does not have {shown}. Use the URL of one that does, such as that of {holder}"))
         })
     }
 
@@ -161,7 +160,7 @@ impl<'a> Located<'a> {
             pair[0].server.shard == pair[1].server.shard && identity(&pair[0]) != identity(&pair[1])
         };
         let Some([first, second]) = self.held.windows(2).find(is_separate) else { return Ok(()) };
-        Err(Unknown(format!(
+        Err(Refused(format!(
             "{} and {} have separate copies of {}, so neither is the table. Compare the copies with --replicas, or read one with --local",
             first.server.address,
             second.server.address,
@@ -191,7 +190,7 @@ impl<'a> Located<'a> {
             match best {
                 Some((held, (_, true))) => chosen.push(held),
                 _ => {
-                    return Err(Unknown(format!(
+                    return Err(Refused(format!(
                         "every replica of {} in shard {} is behind or read-only. See system.replication_queue, or read one as it is with --local",
                         self.table().shown(),
                         best.map_or(0, |(held, _)| held.server.shard)
@@ -223,7 +222,7 @@ impl<'a> Located<'a> {
                 let [Some(first), Some(before), Some(now)] =
                     [&first, &before, &now].map(|it| it.get(&server.id)?.first())
                 else {
-                    return Err(Unknown(format!(
+                    return Err(Refused(format!(
                         "{} was dropped or replaced on {} just now",
                         self.table().shown(),
                         server.address
@@ -248,7 +247,7 @@ fn among(database: &str, column: &str, names: &[String]) -> String {
 }
 
 async fn listed(cluster: &Cluster, database: &str, names: &[String]) -> Result<BTreeMap<u64, Vec<Listed>>> {
-    let fields = "name, uuid, engine, engine_full, create_table_query, as_select, sorting_key, partition_key";
+    let fields = Listed::FIELDS;
     cluster.ask(&format!("SELECT {fields} FROM system.tables WHERE {}", among(database, "name", names))).await
 }
 
@@ -261,7 +260,7 @@ async fn held(cluster: &Cluster, name: &TableName, mut all: BTreeMap<u64, Vec<Li
     }
     let stored_as = Vec::from_iter(all.values().flatten().map(|it| it.name.clone()));
     if stored_as.is_empty() {
-        return Err(Unknown(format!(
+        return Err(Refused(format!(
             "your login may not see the inner table of {shown}. Grant SELECT on the whole database"
         )));
     }
@@ -274,11 +273,11 @@ async fn held(cluster: &Cluster, name: &TableName, mut all: BTreeMap<u64, Vec<Li
         let Some(listed) = all.get(&server.id).and_then(|rows| rows.first()) else { continue };
         let table =
             Table::of(name.clone(), listed, columns.remove(&server.id).unwrap_or_default(), &server.zone);
-        let table = table.map_err(|why| Unknown(format!("{shown}: {why}")))?;
+        let table = table.map_err(|why| Refused(format!("{shown}: {why}")))?;
         held.push(Held { server: server.clone(), table, stored_as: listed.name.clone() });
     }
     if held.is_empty() {
-        return Err(Unknown(format!(
+        return Err(Refused(format!(
             "{shown} is only on a server that did not answer at the start. Try again"
         )));
     }

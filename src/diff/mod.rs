@@ -5,12 +5,13 @@
 //! buckets that differ, and a third fetches the rows that only one side has. A difference counts only if both find it.
 //!
 //! `rules/` decides and writes the SQL. Of the files that ask servers, `site` is a login, `cluster` its servers, `locate` finds a
-//! table on them, `side` reads it, and `compare` orders the reads.
+//! table on them, `side` reads it, and `compare` orders the reads. `partition` compares a copy with its source, for `import`.
 
 mod cluster;
 mod compare;
 mod database;
 mod locate;
+mod partition;
 mod report;
 mod rules;
 mod settings;
@@ -18,39 +19,24 @@ mod side;
 mod site;
 mod spool;
 
+pub(crate) use cluster::{Cluster, Server};
+pub(crate) use partition::{Likeness, Partitions, Readable};
 pub(crate) use report::{Report, RowReport, SideReport, TableReport, Verdict};
 pub(crate) use rules::filter::Filter;
 pub(crate) use rules::pair::Pair;
 pub(crate) use rules::plan::Options;
+pub(crate) use rules::sql::SERVER;
+pub(crate) use rules::table::{Listed, Storage, inner_names};
+pub(crate) use rules::text::{elements, has_outer, split};
 pub(crate) use site::{Reach, Site};
 
-use crate::loader;
+use crate::loader::Error::{self, Refused};
 use locate::Located;
 use publication_protocol::sql::parse::TableName;
-use rules::table::Storage;
 use side::Side;
 use std::collections::BTreeSet;
 
-/// Why something could not be compared. The text is for the user.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Unknown(pub String);
-
-impl Unknown {
-    pub(crate) fn within(self, step: &str) -> Self {
-        Self(format!("{step}: {}", self.0))
-    }
-}
-
-impl From<loader::Error> for Unknown {
-    fn from(error: loader::Error) -> Self {
-        match error {
-            loader::Error::Refused(why) | loader::Error::Unavailable(why) => Self(why),
-            loader::Error::Elsewhere => Self(loader::ELSEWHERE.to_owned()),
-        }
-    }
-}
-
-type Result<T> = std::result::Result<T, Unknown>;
+type Result<T> = std::result::Result<T, Error>;
 
 /// What is compared. Only the first two read the left site.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -73,7 +59,7 @@ pub(crate) async fn run(
     let mut run = Run { sites, options, tell, report: Report::default(), columns: BTreeSet::new() };
     let stopped = run.subject(subject).await.err();
     let Run { mut report, columns, .. } = run;
-    report.could_not_tell.extend(stopped.map(|Unknown(why)| why));
+    report.could_not_tell.extend(stopped.map(|error| error.to_string()));
     let misspelt = options.ignored_columns.iter().filter(|it| !columns.is_empty() && !columns.contains(*it));
     report.warnings.extend(misspelt.map(|name| format!("--ignore-column: no table has a column {name}")));
     let verdicts = report
@@ -110,7 +96,7 @@ impl<'a> Run<'a> {
             }
         }
         if self.report.tables.is_empty() {
-            Err(Unknown("there is no table that stores rows".to_owned()))
+            Err(Refused("there is no table that stores rows".to_owned()))
         } else {
             Ok(())
         }
@@ -158,14 +144,14 @@ impl<'a> Run<'a> {
         {
             let ids = async |side: &Side<'_>| {
                 let partitions = side.partitions().await.unwrap_or_default().into_values().flatten();
-                Ok::<_, Unknown>(BTreeSet::from_iter(
+                Ok::<_, Error>(BTreeSet::from_iter(
                     partitions.map(|it| it.partition_id).filter(|it| !it.starts_with("patch-")),
                 ))
             };
             let Pair { left, right } = sides.each().at_once(ids).await?;
             if !left.is_superset(&right) {
                 let (old, live) = (sides.left.table.shown(), sides.right.table.shown());
-                return Err(Unknown(format!(
+                return Err(Refused(format!(
                     "{old} has only {} of the {} partitions of {live}, so it may be retained partitions and not a whole table. \
                      Select them with --where, or name both tables to compare all rows",
                     left.intersection(&right).count(),
@@ -180,14 +166,14 @@ impl<'a> Run<'a> {
     async fn tables(&mut self, names: Pair<&TableName>) {
         match self.sites.zip(names).at_once(async |(site, name)| self.whole(site, name).await).await {
             Ok(sides) => self.sides(sides).await,
-            Err(unknown) => self.cannot_tell(names, unknown),
+            Err(unknown) => self.cannot_tell(names, &unknown),
         }
     }
 
     async fn replicas(&mut self, name: &TableName) {
         let pairs = async { found(self.sites.right, name).await?.replicas().await }.await;
         for pair in pairs.unwrap_or_else(|unknown| {
-            self.cannot_tell(Pair { left: name, right: name }, unknown);
+            self.cannot_tell(Pair { left: name, right: name }, &unknown);
             Vec::new()
         }) {
             match pair {
@@ -234,7 +220,7 @@ impl<'a> Run<'a> {
         self.report.tables.push(TableReport { verdict: Verdict::Different, ..TableReport::of(sides) });
     }
 
-    fn cannot_tell(&mut self, names: Pair<&TableName>, unknown: Unknown) {
+    fn cannot_tell(&mut self, names: Pair<&TableName>, unknown: &Error) {
         let mut report = TableReport::of(names.map(named));
         report.cannot_tell(unknown);
         self.report.tables.push(report);
@@ -243,7 +229,7 @@ impl<'a> Run<'a> {
 
 async fn found<'a>(site: &'a Site, name: &TableName) -> Result<Located<'a>> {
     let missing = || {
-        Unknown(format!(
+        Refused(format!(
             "{} does not exist on {}, or your login may not see it",
             named(name).table,
             site.label()

@@ -1,7 +1,7 @@
 //! What a comparison has found. `-o json` prints these types, so their fields are a promise.
 
-use super::Unknown;
 use super::rules::pair::Pair;
+use crate::loader::Error;
 use serde::Serialize;
 use std::collections::BTreeMap;
 
@@ -27,8 +27,8 @@ pub(crate) struct Report {
 }
 
 impl Report {
-    pub(crate) fn unknown(Unknown(why): Unknown) -> Self {
-        Self { verdict: Verdict::CouldNotTell, could_not_tell: vec![why], ..Self::default() }
+    pub(crate) fn unknown(why: &Error) -> Self {
+        Self { verdict: Verdict::CouldNotTell, could_not_tell: vec![why.to_string()], ..Self::default() }
     }
 }
 
@@ -74,9 +74,9 @@ impl TableReport {
         self.verdict = Verdict::Different;
     }
 
-    pub(super) fn cannot_tell(&mut self, Unknown(why): Unknown) {
+    pub(super) fn cannot_tell(&mut self, why: &Error) {
         self.verdict = self.verdict.max(Verdict::CouldNotTell);
-        self.could_not_tell.push(why);
+        self.could_not_tell.push(why.to_string());
     }
 }
 

@@ -1,11 +1,12 @@
 //! One side of a comparison: a table on the servers that are read. It sends the queries, and reads the system tables around them.
 
+use super::Result;
 use super::cluster::{Cluster, Server};
 use super::rules::policies::hiding;
 use super::rules::sql::{SERVER, Select, qualified};
 use super::rules::table::{Column, Merging, Storage, Table};
 use super::site::Site;
-use super::{Result, Unknown};
+use crate::loader::Error::{self, Refused, Unavailable};
 use futures::TryFutureExt;
 use publication_protocol::sql::quoting::literal;
 use serde::Deserialize;
@@ -16,6 +17,7 @@ use std::rc::Rc;
 /// A merge between two counts makes the second one lower, but not this many times in a row.
 const COUNTS_MAX: usize = 3;
 const IS_NO_PATCH: &str = "NOT startsWith(partition_id, 'patch-')";
+const SPILLING: &str = "max_bytes_before_external_group_by = 268435456";
 const WORD_BYTES: usize = 8;
 
 pub(super) struct Side<'a> {
@@ -58,7 +60,7 @@ impl Side<'_> {
         {
             if let Some(policy) = hiding(policies, stored) {
                 let (name, shown, address) = (&policy.name, self.table.shown(), &server.address);
-                return Err(Unknown(format!(
+                return Err(Refused(format!(
                     "the row policy {name} on {address} may hide rows of {shown} from your login. Use one that sees all rows"
                 )));
             }
@@ -132,7 +134,7 @@ impl Side<'_> {
         }
         short.map_or(Ok(()), |server| {
             let (shown, address) = (self.table.shown(), &server.address);
-            Err(Unknown(format!("{address} shows your login fewer rows of {shown} than it stores, as under a row policy. Use one that sees all rows")))
+            Err(Refused(format!("{address} shows your login fewer rows of {shown} than it stores, as under a row policy. Use one that sees all rows")))
         })
     }
 
@@ -149,7 +151,7 @@ impl Side<'_> {
             .await?;
         }
         silent.first().map_or(Ok(()), |server| {
-            Err(Unknown(format!("{} did not answer a read of {}", server.address, self.table.shown())))
+            Err(Unavailable(format!("{} did not answer a read of {}", server.address, self.table.shown())))
         })
     }
 
@@ -195,6 +197,23 @@ impl Side<'_> {
         self.read_words(&self.sql_on(&self.servers, select), width, take).await
     }
 
+    /// Gives the only row of a query over the rows of `select`, which may group more keys than fit into memory.
+    pub(super) async fn row_over(&self, columns: &[&str], select: Select) -> Result<Vec<u64>> {
+        let sql = format!(
+            "SELECT {} FROM ({}, {SPILLING}) SETTINGS {}, {SPILLING}",
+            columns.join(", "),
+            self.sql_on(&self.servers, select),
+            self.settings()
+        );
+        let mut row = Vec::new();
+        self.read_words(&sql, columns.len(), |words| {
+            row.extend(words);
+            Ok(())
+        })
+        .await?;
+        Ok(row)
+    }
+
     pub(super) async fn rows<T: DeserializeOwned>(
         &self,
         select: Select,
@@ -237,7 +256,7 @@ impl Side<'_> {
         if rest.is_empty() {
             Ok(())
         } else {
-            Err(Unknown(format!("the answer about {} ends in the middle of a row", self.table.shown())))
+            Err(Unavailable(format!("the answer about {} ends in the middle of a row", self.table.shown())))
         }
     }
 
@@ -258,14 +277,15 @@ impl Side<'_> {
             ("readonly", "2"),
             ("cancel_http_readonly_queries_on_client_close", "1"),
         ];
-        let failed = |error| {
+        let step = format!("cannot read {}", self.table.shown());
+        let failed = |error: Error| {
             // A message about a name that the server does not know repeats the whole query.
-            let Unknown(message) = Unknown::from(error);
-            let (cause, query) = message.split_once(" scope WITH ").unwrap_or((&message, ""));
+            let Refused(message) = &error else { return error.within(&step) };
+            let (cause, query) = message.split_once(" scope WITH ").unwrap_or((message, ""));
             let hint = query.rfind(". Maybe you meant").map_or("", |at| &query[at..]);
             let cause =
                 if query.is_empty() { cause } else { cause.trim_end_matches(" in").trim_end_matches(". In") };
-            Unknown(format!("cannot read {}: {cause}{hint}", self.table.shown()))
+            Refused(format!("{step}: {cause}{hint}"))
         };
         self.cluster.session.download(sql, &settings, take).await.map_err(failed)
     }

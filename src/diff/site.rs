@@ -1,11 +1,12 @@
 //! One URL and one login: which clusters its server is in, and how far the login's running reads have come.
 
+use super::Result;
 use super::cluster::Cluster;
 use super::rules::clusters::{Member, choose};
 use super::rules::policies::hides_tables;
 use super::rules::sql::SERVER;
 use super::settings::FIRST;
-use super::{Result, Unknown};
+use crate::loader::Error::{self, Refused};
 use crate::loader::Session;
 use publication_protocol::sql::quoting::{identifier, literal};
 use serde::Deserialize;
@@ -23,9 +24,11 @@ pub(crate) struct Reach {
     pub max_threads: Option<u32>,
     /// It is the option that names the cluster, for messages.
     pub cluster_option: &'static str,
+    /// It ends the advice to use that option.
+    pub instead: &'static str,
 }
 
-#[derive(Deserialize)]
+#[derive(Clone, Deserialize)]
 struct Login {
     server: u64,
     now_seconds: u64,
@@ -50,17 +53,17 @@ impl Site {
         );
         let login = match session.rows::<Login>(&login, &[]).await {
             Ok(mut rows) => {
-                rows.pop().ok_or_else(|| Unknown(format!("{} gave an empty answer", session.label())))?
+                rows.pop().ok_or_else(|| Refused(format!("{} gave an empty answer", session.label())))?
             }
-            Err(crate::loader::Error::Refused(_))
+            Err(Refused(_))
                 if lines(&session, "SELECT getSetting('readonly')").await == Ok(vec!["1".to_owned()]) =>
             {
-                return Err(Unknown(format!(
+                return Err(Refused(format!(
                     "your login on {} has readonly = 1, which forbids the settings that make a read complete. It needs readonly = 2",
                     session.label()
                 )));
             }
-            Err(error) => return Err(error.into()),
+            Err(error) => return Err(error),
         };
         let mut members = Vec::new();
         if !reach.is_local {
@@ -69,9 +72,8 @@ impl Site {
                  toBool(is_local) AS is_local, toBool(database_shard_name != '') AS of_database FROM system.clusters \
                  ORDER BY cluster, shard, replica SETTINGS {FIRST}"
             );
-            let unlisted = |error| {
-                Unknown::from(error)
-                    .within("cannot tell whether there are other shards, which --local would ignore")
+            let unlisted = |error: Error| {
+                error.within("cannot tell whether there are other shards, which --local would ignore")
             };
             members = session.rows(&sql, &[]).await.map_err(unlisted)?;
         }
@@ -85,6 +87,19 @@ impl Site {
             tag,
             begun: Instant::now(),
         })
+    }
+
+    /// Gives the same login for only the server of the URL.
+    pub(crate) fn alone(&self) -> Self {
+        Self {
+            session: Rc::clone(&self.session),
+            reach: Reach { is_local: true, ..self.reach.clone() },
+            login: self.login.clone(),
+            members: Vec::new(),
+            clusters: RefCell::default(),
+            tag: self.tag.clone(),
+            begun: self.begun,
+        }
     }
 
     /// It is the server's time at the start.
@@ -101,17 +116,18 @@ impl Site {
     }
 
     /// Gives the cluster of a database's tables. `preferred` is that of a Distributed table.
-    pub(super) async fn cluster(&self, database: &str, preferred: Option<&str>) -> Result<Rc<Cluster>> {
+    pub(crate) async fn cluster(&self, database: &str, preferred: Option<&str>) -> Result<Rc<Cluster>> {
         let option = self.reach.cluster_option;
         let name = match self.reach.cluster.as_deref().filter(|_| !self.reach.is_local) {
             Some(name) if self.members.iter().all(|it| it.cluster != name) => {
-                return Err(Unknown(format!("{option}: {} has no cluster {name}", self.session.label())));
+                return Err(Refused(format!("{option}: {} has no cluster {name}", self.session.label())));
             }
             Some(name) => Some(name),
             None => choose(&self.members, database, preferred).map_err(|why| {
-                Unknown(format!(
-                    "{}: {why}. Choose one with {option}, or read only this server with --local",
-                    self.session.label()
+                Refused(format!(
+                    "{}: {why}. Choose one with {option}{}",
+                    self.session.label(),
+                    self.reach.instead
                 ))
             })?,
         };
@@ -129,8 +145,8 @@ impl Site {
     }
 
     /// Fails unless the login sees every table of the database. `system.tables` leaves the others out without a word.
-    pub(super) async fn check_sees_all_of(&self, database: &str) -> Result<()> {
-        let hidden = Unknown(format!(
+    pub(crate) async fn check_sees_all_of(&self, database: &str) -> Result<()> {
+        let hidden = Refused(format!(
             "your login may not see all tables of {database}. Grant SELECT ON {}.*, or name single tables",
             identifier(database)
         ));

@@ -7,6 +7,7 @@ use serde::Deserialize;
 /// A row of `system.replicas`.
 #[derive(Clone, Deserialize)]
 pub(crate) struct Backlog {
+    pub table: String,
     pub server: String,
     pub host: String,
     /// The replicas of one table have the same.
@@ -27,15 +28,21 @@ pub(crate) struct Backlog {
 impl Backlog {
     /// Gives the query for one server. It has no row for a table that is not replicated.
     pub(crate) fn select(table: &TableName) -> String {
+        Self::select_where(&format!(
+            "database = {} AND table = {}",
+            literal(&table.database),
+            literal(&table.table)
+        ))
+    }
+
+    pub(crate) fn select_where(condition: &str) -> String {
         format!(
-            "SELECT toString(serverUUID()) AS server, concat(hostName(), ':', toString(tcpPort())) AS host, \
+            "SELECT table, toString(serverUUID()) AS server, concat(hostName(), ':', toString(tcpPort())) AS host, \
              concat(zookeeper_name, ':', zookeeper_path) AS keeper_path, is_readonly AS read_only, \
              part_mutations_in_queue AS unmutated_parts, toUInt32(now()) AS now, \
              log_pointer, log_max_index, absolute_delay, toUInt32(inserts_oldest_time) AS oldest_insert, \
              queue_size - inserts_in_queue - merges_in_queue - part_mutations_in_queue AS other_entries \
-             FROM system.replicas WHERE database = {} AND table = {}",
-            literal(&table.database),
-            literal(&table.table)
+             FROM system.replicas WHERE {condition}"
         )
     }
 

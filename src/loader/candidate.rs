@@ -161,21 +161,11 @@ impl<'a> Candidate<'a> {
                 )
             }
         };
-        let names = NEWER.map(|(name, _)| literal(name)).join(", ");
-        let known =
-            self.session.names(&format!("SELECT name FROM system.settings WHERE name IN ({names})")).await?;
-        let newer = NEWER.into_iter().filter(|(name, _)| known.iter().any(|its| its == name));
         let is_ordered = self.target.merges_rows();
+        let pinned = insert_settings(self.session, is_ordered).await?;
         // With a parallel INSERT each shard may keep the rows that it read, whatever the sharding key says.
-        let settings = |parallel| {
-            let all = LOAD
-                .iter()
-                .chain(IN_ORDER.iter().filter(|_| is_ordered))
-                .copied()
-                .chain(newer.clone())
-                .chain([("parallel_distributed_insert_select", parallel)]);
-            all.map(|(name, value)| format!("{name} = {}", literal(value))).collect::<Vec<_>>().join(", ")
-        };
+        let settings =
+            |parallel| format!("{pinned}, parallel_distributed_insert_select = {}", literal(parallel));
         let names = query.columns.iter().map(|name| identifier(name)).collect::<Vec<_>>().join(", ");
         // A query's sources were checked on one server. A file can be sent only once, and any server that is counted may take it.
         let may_load = |server: &&str| query.upload.is_some() || *server == self.target.definition.server;
@@ -381,7 +371,7 @@ impl<'a> Candidate<'a> {
         self.target.definition.shape().map_or(new.ttls().next().is_some(), |old| !old.has_ttls_of(&new))
     }
 
-    async fn drop_table(&self, table: &str) -> Result<()> {
+    pub(crate) async fn drop_table(&self, table: &str) -> Result<()> {
         let sql = format!("DROP TABLE IF EXISTS {}{}", self.target.sibling(table), self.target.on_cluster());
         let dropped = self.session.execute(&sql, &[("max_table_size_to_drop", "0")]).await;
         dropped.map_err(|error| error.within(&format!("cannot drop {}.{table}", self.target.database)))
@@ -391,6 +381,15 @@ impl<'a> Candidate<'a> {
     fn address(&self, cluster: &str, table: &str) -> String {
         [cluster, &self.target.database, table].map(literal).join(", ")
     }
+}
+
+/// Gives the SETTINGS of an INSERT that stores every row once, and in their order if `is_ordered`.
+pub(crate) async fn insert_settings(session: &Session, is_ordered: bool) -> Result<String> {
+    let names = NEWER.map(|(name, _)| literal(name)).join(", ");
+    let known = session.names(&format!("SELECT name FROM system.settings WHERE name IN ({names})")).await?;
+    let newer = NEWER.iter().filter(|(name, _)| known.iter().any(|its| its == name));
+    let all = LOAD.iter().chain(IN_ORDER.iter().filter(|_| is_ordered)).chain(newer);
+    Ok(Vec::from_iter(all.map(|(name, value)| format!("{name} = {}", literal(value)))).join(", "))
 }
 
 /// Runs an `ON CLUSTER` statement that servers without the table may fail.

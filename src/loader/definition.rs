@@ -19,7 +19,7 @@ const SUSPICIOUS_TTL_ERRORS: [&str; 2] =
     ["TTL expression cannot contain non-deterministic functions", "does not depend on any of the columns"];
 
 /// Under these settings a column is created as it is written.
-pub(super) const PLAIN_COLUMNS: &[(&str, &str)] =
+pub(crate) const PLAIN_COLUMNS: &[(&str, &str)] =
     &[("flatten_nested", "0"), ("data_type_default_nullable", "0"), ("prefer_column_name_to_alias", "0")];
 
 /// A table on the server of the session. Only `server` is set if there is no such table.
@@ -84,6 +84,15 @@ impl Definition {
         self.digest() == other.digest() && self.clauses_of_a_copy() == other.clauses_of_a_copy()
     }
 
+    /// Whether this is a copy of the other. A newer server may have demanded a further setting for it.
+    pub(super) fn is_copy_of(&self, other: &Self) -> bool {
+        let (Ok(own), Ok(shape)) = (self.shape(), other.shape()) else { return self.is_like(other) };
+        let allowed = Engine::parse(&other.engine_full).settings_for_a_copy(&other.create_table_query);
+        let [own, other] = [own, shape]
+            .map(|shape| allowed.iter().fold(shape.sql(), |sql, it| sql.replace(&format!("{it} = 1, "), "")));
+        own == other
+    }
+
     /// What follows `CREATE TABLE copy AS table`. None if no statement can copy the table.
     pub(super) fn clauses_of_a_copy(&self) -> Option<String> {
         if self.engine_full.contains(HIDDEN) {
@@ -127,7 +136,7 @@ pub(super) async fn settings_of_a_copy(session: &Session, target: &Target) -> Re
 }
 
 /// The setting that a refused CREATE asks for. The target was created with it, for example for `LowCardinality(UInt16)`.
-pub(super) fn setting_to_allow(error: &Error) -> Option<&str> {
+pub(crate) fn setting_to_allow(error: &Error) -> Option<&str> {
     let Error::Refused(message) = error else { return None };
     if SUSPICIOUS_TTL_ERRORS.iter().any(|words| message.contains(words)) {
         return Some(SUSPICIOUS_TTL);

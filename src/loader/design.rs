@@ -45,11 +45,7 @@ impl Design<'_> {
     pub(crate) async fn apply(&self, session: &Session, target: &mut Target, fields: &[Field]) -> Result<()> {
         target.columns = fields.iter().map(Column::new).collect();
         let mut engine = self.engine()?;
-        const MACROS: &str = "SELECT concat(getMacro('shard'), getMacro('replica')) AS name";
-        // A plain table would not reach a replica that is added later.
-        let may_get_replicas = session.names(MACROS).await.is_ok();
-        if target.has_replicas() || may_get_replicas || target.in_replicated_database || self.is_replicated()
-        {
+        if self.is_replicated() || target.replicates_new_tables(session).await {
             engine = engine.replicated(target.in_replicated_database);
         }
         let mut clauses = String::new();

@@ -1,4 +1,4 @@
-//! Builds a candidate for `publish` and `rebuild`, as the author's own user. The operator never runs this code.
+//! Builds a candidate for `publish`, `rebuild` and `import`, as the author's own user. The operator never runs this code.
 
 mod backlog;
 mod candidate;
@@ -20,12 +20,14 @@ mod statement;
 mod target;
 
 pub(crate) use backlog::Backlog;
-pub(crate) use candidate::{Candidate, Held, Loaded, Progress};
+pub(crate) use candidate::{Candidate, Held, Loaded, Progress, insert_settings};
 pub(crate) use content::Content;
+pub(crate) use definition::{PLAIN_COLUMNS, setting_to_allow};
 pub(crate) use design::Design;
 pub(crate) use distributed::{Adjustment, Reversal};
 pub(crate) use evolution::evolve;
 pub(crate) use file::{File, Upload};
+pub(crate) use order::spilling_settings;
 pub(crate) use parameters::{check_values, parameters, placeholders};
 pub(crate) use query::Query;
 pub(crate) use redesign::{distributed_over, locate};
@@ -47,11 +49,20 @@ pub(crate) enum Error {
 
 impl Error {
     /// Says which step failed.
-    fn within(self, step: &str) -> Self {
+    pub(crate) fn within(self, step: &str) -> Self {
         match self {
             Self::Refused(why) => Self::Refused(format!("{step}: {why}")),
             Self::Unavailable(why) => Self::Unavailable(format!("{step}: {why}")),
             Self::Elsewhere => Self::Unavailable(format!("{step}: {ELSEWHERE}")),
+        }
+    }
+}
+
+impl std::fmt::Display for Error {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Refused(why) | Self::Unavailable(why) => f.write_str(why),
+            Self::Elsewhere => f.write_str(ELSEWHERE),
         }
     }
 }

@@ -15,6 +15,12 @@ const SPILLING: [(&str, &str); 3] = [
     ("prefer_external_sort_block_bytes", "1048576"),
 ];
 
+/// Gives those of the settings for a large sort that the server knows.
+pub(crate) async fn spilling_settings(session: &Session) -> Result<Vec<(&'static str, &'static str)>> {
+    let known = session.names("SELECT name FROM system.settings WHERE name LIKE '%external_sort%'").await?;
+    Ok(SPILLING.into_iter().filter(|(name, _)| known.iter().any(|it| it == name)).collect())
+}
+
 pub(super) struct Sorting {
     /// The partition key comes first, so that a block has few partitions.
     keys: String,
@@ -50,11 +56,9 @@ impl Sorting {
                 "the setting {name} would select other rows in a load. Use LIMIT or OFFSET instead"
             )));
         }
-        let known =
-            session.names("SELECT name FROM system.settings WHERE name LIKE '%external_sort%'").await?;
         Ok(Some(Self {
             keys: if partition.is_empty() { sorting } else { format!("tuple({partition}), {sorting}") },
-            settings: SPILLING.into_iter().filter(|(name, _)| known.iter().any(|it| it == name)).collect(),
+            settings: spilling_settings(session).await?,
         }))
     }
 

@@ -117,11 +117,15 @@ pub(crate) struct Login {
     pub ca: Option<Vec<u8>>,
 }
 
+#[derive(Clone)]
 pub(crate) struct Session {
     http: Client<HttpsConnector<HttpConnector>, Body>,
     url: url::Url,
     label: String,
-    authorization: String,
+    user: String,
+    password: String,
+    /// These fields go with each statement in a form, because servers and proxies log URLs.
+    form: Vec<(&'static str, String)>,
     /// How often a load reports its progress. Unset until one is cut, because nginx refuses more than 4 KB of headers.
     heartbeat: OnceLock<Duration>,
     /// The settings that this user needs for plain answers. It is set once the server has shown that the settings in the URL reach it.
@@ -174,13 +178,13 @@ impl Session {
             .http1_max_headers(HEADERS_MAX)
             .http1_max_buf_size(ANSWER_BYTES_MAX)
             .build(connector);
-        let basic =
-            base64::engine::general_purpose::STANDARD.encode(format!("{}:{}", login.user, login.password));
         Ok(Self {
             http,
             url,
             label,
-            authorization: format!("Basic {basic}"),
+            user: login.user,
+            password: login.password,
+            form: Vec::new(),
             heartbeat: OnceLock::new(),
             pins: OnceLock::new(),
         })
@@ -192,9 +196,22 @@ impl Session {
         self
     }
 
+    /// Gives a session whose statements can name the other login, as `{user:String}` and `{password:String}`.
+    pub(crate) fn with_login_of(&self, other: &Self) -> Self {
+        let escaped = |text: &str| {
+            text.replace('\\', "\\\\").replace('\t', "\\t").replace('\n', "\\n").replace('\r', "\\r")
+        };
+        let form = vec![("param_user", escaped(&other.user)), ("param_password", escaped(&other.password))];
+        Self { form, ..self.clone() }
+    }
+
     /// Whether a load lost its connection after a silence. Later loads keep theirs busy.
     pub(crate) fn was_cut(&self) -> bool {
         self.heartbeat.get().is_some()
+    }
+
+    pub(crate) fn user(&self) -> &str {
+        &self.user
     }
 
     /// Host and port.
@@ -221,8 +238,13 @@ impl Session {
         Ok(self.rows::<Named>(sql, PLAIN_AGGREGATES).await?.into_iter().map(|row| row.name).collect())
     }
 
-    pub(super) async fn execute(&self, sql: &str, settings: &[(&str, &str)]) -> Result<()> {
+    pub(crate) async fn execute(&self, sql: &str, settings: &[(&str, &str)]) -> Result<()> {
         self.bounded(sql, settings).await.map(drop)
+    }
+
+    /// Runs an INSERT … SELECT like [`Self::load`].
+    pub(crate) async fn insert(&self, sql: &str, settings: &[(&str, &str)], with_values: bool) -> Result<()> {
+        self.load(text(sql), settings, &[], with_values).await
     }
 
     /// An INSERT, which may take any time. A message that could quote a row is given only if `with_values`.
@@ -384,10 +406,25 @@ impl Session {
     ) -> Result<std::result::Result<Incoming, Exception>> {
         let mut url = self.url.clone();
         url.query_pairs_mut().extend_pairs(settings);
-        let request = http::Request::post(url.as_str())
-            .header(http::header::AUTHORIZATION, &self.authorization)
-            .body(sql)
-            .map_err(|error| self.silent(&error))?;
+        let basic =
+            base64::engine::general_purpose::STANDARD.encode(format!("{}:{}", self.user, self.password));
+        let request =
+            http::Request::post(url.as_str()).header(http::header::AUTHORIZATION, format!("Basic {basic}"));
+        let request = if self.form.is_empty() {
+            request.body(sql)
+        } else {
+            let sql = sql.collect().await.map_err(|error| self.silent(&error))?.to_bytes();
+            let (sql, boundary) = (String::from_utf8_lossy(&sql), format!("{:032x}", rand::random::<u128>()));
+            let fields =
+                self.form.iter().map(|(name, value)| (*name, value.as_str())).chain([("query", &*sql)]);
+            let fields = String::from_iter(fields.map(|(name, value)| {
+                format!("--{boundary}\r\nContent-Disposition: form-data; name=\"{name}\"\r\n\r\n{value}\r\n")
+            }));
+            request
+                .header(http::header::CONTENT_TYPE, format!("multipart/form-data; boundary={boundary}"))
+                .body(text(&format!("{fields}--{boundary}--\r\n")))
+        };
+        let request = request.map_err(|error| self.silent(&error))?;
         let response = self.http.request(request).await.map_err(|error| self.silent(&error))?;
         let (status, body) = (response.status(), response.into_body());
         if status.is_success() {

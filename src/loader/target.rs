@@ -15,11 +15,11 @@ const MISSING: &str = "missing";
 pub(crate) struct Target {
     pub(super) database: String,
     pub(super) table: String,
-    pub(super) cluster: String,
+    pub(crate) cluster: String,
     /// Of the cluster.
     pub(super) shards: usize,
     /// A Replicated database spreads each statement itself.
-    pub(super) in_replicated_database: bool,
+    pub(crate) in_replicated_database: bool,
     pub(super) engine: Engine,
     pub(super) definition: Definition,
     /// What follows the candidate's name in CREATE TABLE, if it is not a copy of the target.
@@ -195,6 +195,12 @@ impl Target {
         groups(&self.replicas).iter().any(|shard| shard.len() > 1)
     }
 
+    /// Whether a new table gets a replicated engine. A plain one would not reach a replica that is added later.
+    pub(crate) async fn replicates_new_tables(&self, session: &Session) -> bool {
+        const MACROS: &str = "SELECT concat(getMacro('shard'), getMacro('replica')) AS name";
+        self.has_replicas() || self.in_replicated_database || session.names(MACROS).await.is_ok()
+    }
+
     /// The digest of the structure that the candidate is made from.
     pub(crate) fn structure(&self) -> Option<String> {
         if self.is_missing() { Some(MISSING.to_owned()) } else { self.definition.digest() }
@@ -216,6 +222,13 @@ impl Target {
             "the structure of {} changed during the load, and the publication would undo that. Check that the query still fits, and run the command again",
             self.shown()
         )))
+    }
+
+    /// Whether this other table of its database has its definition.
+    pub(crate) async fn is_copied_by(&self, session: &Session, table: &str) -> Result<bool> {
+        Ok(Definition::read(session, &self.database, table)
+            .await?
+            .is_some_and(|it| it.is_copy_of(&self.definition)))
     }
 
     /// `serverUUID()` of each replica.
@@ -248,11 +261,11 @@ impl Target {
     }
 
     /// A table of the target's database, for SQL.
-    pub(super) fn sibling(&self, table: &str) -> String {
+    pub(crate) fn sibling(&self, table: &str) -> String {
         format!("{}.{}", identifier(&self.database), identifier(table))
     }
 
-    pub(super) fn on_cluster(&self) -> String {
+    pub(crate) fn on_cluster(&self) -> String {
         if self.in_replicated_database {
             return String::new();
         }

@@ -8,8 +8,8 @@ use super::exit::{self, COULD_NOT_TELL, REFUSED, usage_error};
 use super::failure::Stop;
 use super::output::{Format, note, tell};
 use super::publish::{Connection, Line, Login, draw};
-use crate::diff::{self, Filter, Options, Pair, Reach, Report, Site, Subject, Unknown, Verdict};
-use crate::loader::Session;
+use crate::diff::{self, Filter, Options, Pair, Reach, Report, Site, Subject, Verdict};
+use crate::loader::{Error, Session};
 use clap::ValueHint;
 use futures::future::OptionFuture;
 use publication_protocol::types::text::printable;
@@ -20,11 +20,12 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-pub(super) use subject::written;
+pub(super) use screen::table as difference;
+pub(super) use subject::{Name, written};
 
 pub(super) const EXIT_CODES: &str =
     "Exit code: 0 equal, 1 different, 3 could not tell. See docs/guides/diff.md.";
-const OTHER: &str = "The other cluster, which is the left side";
+pub(super) const OTHER: &str = "The other cluster, which is the left side";
 const SHOWN_BY_DEFAULT: u16 = 10;
 const TICK: Duration = Duration::from_secs(1);
 
@@ -78,7 +79,7 @@ pub(super) struct Args {
 // No part of our own login is sent to the other cluster.
 #[derive(Debug, clap::Args)]
 #[group(skip)]
-struct Source {
+pub(super) struct Source {
     /// HTTP interface of one server of the other cluster, as http(s)://HOST:PORT.
     #[arg(long, env = "CLICKHOUSE_FROM_URL", hide_env_values = true, value_name = "URL", help_heading = OTHER)]
     from_url: Option<String>,
@@ -93,18 +94,18 @@ struct Source {
     from_ca_file: Option<PathBuf>,
     /// Name of that cluster in system.clusters. Needed only if the server is in several.
     #[arg(long, env = "CLICKHOUSE_FROM_CLUSTER", hide_env_values = true, value_name = "NAME", help_heading = OTHER)]
-    from_clickhouse_cluster: Option<String>,
+    pub from_clickhouse_cluster: Option<String>,
     /// The database's name there, if it differs.
     #[arg(long, env = "CLICKHOUSE_FROM_DATABASE", hide_env_values = true, value_name = "NAME", help_heading = OTHER)]
-    from_database: Option<String>,
+    pub from_database: Option<String>,
 }
 
 impl Source {
-    fn url(&self) -> Option<&String> {
+    pub(super) fn url(&self) -> Option<&String> {
         self.from_url.as_ref().filter(|it| !it.is_empty())
     }
 
-    fn session(&self) -> Option<Result<Session, Stop>> {
+    pub(super) fn session(&self) -> Option<Result<Session, Stop>> {
         let login = Login {
             url: self.url()?,
             user: self.from_user.as_deref().filter(|it| !it.is_empty()).unwrap_or("default"),
@@ -146,7 +147,7 @@ pub(super) fn main(args: &Args) -> ExitCode {
         Err(Stop::Refused(why) | Stop::Unknown(why)) => return usage_error(&why),
     };
     exit::run(async {
-        let report = compare(args, &subject, own, other).await.unwrap_or_else(Report::unknown);
+        let report = compare(args, &subject, own, other).await.unwrap_or_else(|why| Report::unknown(&why));
         if args.output == Format::Table {
             report.warnings.iter().for_each(|warning| note(&format!("warning: {warning}")));
             report.could_not_tell.iter().for_each(|why| note(&format!("error: {why}")));
@@ -165,12 +166,13 @@ async fn compare(
     subject: &Subject,
     own: Session,
     other: Option<Session>,
-) -> Result<Report, Unknown> {
+) -> Result<Report, Error> {
     let reach = |cluster: &Option<String>, cluster_option| Reach {
         cluster: cluster.clone().filter(|it| !it.is_empty()),
         is_local: args.local,
         max_threads: args.max_threads,
         cluster_option,
+        instead: ", or read only this server with --local",
     };
     let own = Site::connect(own, reach(&args.connection.clickhouse_cluster, "--clickhouse-cluster")).await?;
     let other = other.map(|session| {
@@ -186,6 +188,7 @@ async fn compare(
         without_final: args.no_final,
         allows_new_rows: args.allow_new_rows,
         shown_rows: args.show.unwrap_or(by_default).into(),
+        partition_id: None,
     };
     let step = RefCell::new(String::new());
     let begins = |text: &str| text.clone_into(&mut step.borrow_mut());
@@ -193,7 +196,7 @@ async fn compare(
     tokio::select! {
         report = diff::run(Pair { left: sites[0], right: &own }, subject, &options, &begins) => Ok(report),
         // The servers end the reads when their connections close.
-        Ok(()) = tokio::signal::ctrl_c() => Err(Unknown("interrupted".to_owned())),
+        Ok(()) = tokio::signal::ctrl_c() => Err(Error::Unavailable("interrupted".to_owned())),
         never = show_progress(&sites, &step) => match never {},
     }
 }

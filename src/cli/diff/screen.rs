@@ -56,7 +56,7 @@ fn rows(count: u64) -> String {
     format!("{count} row{}", if count == 1 { "" } else { "s" })
 }
 
-fn table(table: &TableReport) -> String {
+pub(in crate::cli) fn table(table: &TableReport) -> String {
     let verdict = match table.verdict {
         Verdict::Equal if table.new_rows > 0 => {
             format!("Equal, apart from {} that only the right side has", rows(table.new_rows))

@@ -8,13 +8,13 @@ use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::identifier;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Name {
+pub(in crate::cli) enum Name {
     Database(String),
     Table(TableName),
 }
 
 impl Name {
-    fn parse(text: &str) -> Result<Self, String> {
+    pub(in crate::cli) fn parse(text: &str) -> Result<Self, String> {
         let mut dots = Vec::from_iter(text.match_indices('.').map(|(at, _)| at));
         if text.contains('`') {
             dots.retain(|at| outer_parts(text).contains(&(*at..at + 1)));

@@ -15,6 +15,7 @@ use tokio::signal::unix::{SignalKind, signal};
 /// With this parameter the API server validates an object, and stores nothing.
 pub(in crate::cli) const DRY_RUN: &str = "&dryRun=All";
 
+#[derive(Clone)]
 pub(in crate::cli) struct Kube {
     client: Client,
     namespace: String,

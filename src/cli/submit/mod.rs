@@ -64,15 +64,20 @@ impl<K> Deref for Submission<'_, K> {
 
 impl<'a, K: Followed> Submission<'a, K> {
     /// `options` give the invocation id and the deadline. `more` is whatever else tells two requests apart.
-    pub(super) async fn new(options: &'a Options, mut spec: Spec, more: &[&str]) -> Result<Self, Stop> {
+    pub(super) async fn new(options: &'a Options, spec: Spec, more: &[&str]) -> Result<Self, Stop> {
         let mut kube = Kube::connect(&options.access, options.namespace.as_ref()).await?;
         kube.catch_signals(None)?;
+        Ok(Self::through(kube, options, spec, more))
+    }
+
+    /// The same for a command that is connected already.
+    pub(super) fn through(kube: Kube, options: &'a Options, mut spec: Spec, more: &[&str]) -> Self {
         spec.invocation_id.clone_from(&options.invocation_id);
         spec.admission_deadline_seconds = options.deadline.map(|deadline| deadline.as_secs());
         let request = Canonical::new("request").text(&spec.to_json().to_string());
         let digest = more.iter().fold(request, |request, text| request.text(text)).digest().to_string();
         let name = options.name.clone().unwrap_or_else(|| name_of(&spec));
-        Ok(Self {
+        Self {
             kind: PhantomData,
             options,
             kube,
@@ -82,7 +87,7 @@ impl<'a, K: Followed> Submission<'a, K> {
             counted: OnceLock::new(),
             evolved: OnceLock::new(),
             blocked: OnceLock::new(),
-        })
+        }
     }
 
     /// The object that an earlier run of the same command created.
@@ -175,7 +180,7 @@ impl<'a, K: Followed> Submission<'a, K> {
         }
     }
 
-    fn manifest(&self, spec: &Spec) -> Value {
+    pub(super) fn manifest(&self, spec: &Spec) -> Value {
         json!({
             "apiVersion": format!("{}/{}", api::GROUP, api::VERSION),
             "kind": K::kind(&()),

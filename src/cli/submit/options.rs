@@ -9,7 +9,7 @@ use std::time::Duration;
 
 const HEADING: &str = "Scheduling";
 
-#[derive(Debug, Args)]
+#[derive(Debug, Default, Args)]
 #[group(skip)]
 pub(in crate::cli) struct Options {
     /// Namespace of the ClusterPublication. Defaults to the namespace of the kubeconfig context.

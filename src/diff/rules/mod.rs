@@ -11,5 +11,5 @@ pub(super) mod plan;
 pub(super) mod policies;
 pub(super) mod sql;
 pub(super) mod table;
-mod text;
+pub(super) mod text;
 mod values;

@@ -42,6 +42,8 @@ pub(crate) struct Options {
     pub allows_new_rows: bool,
     /// It is the number of differing rows whose values are reported.
     pub shown_rows: usize,
+    /// Only this partition is read, so FINAL does not see the others.
+    pub partition_id: Option<String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, PartialOrd)]
@@ -79,6 +81,7 @@ pub(in crate::diff) struct Plan<'a> {
     /// These are the names of the columns by which rows are paired. They are all exact.
     pub key: Vec<String>,
     pub(super) filter: Option<Filter>,
+    pub(super) partition_id: Option<String>,
     /// New rows are expected at the recent values of this column. It is set only if they are allowed.
     pub(super) time_column: Option<String>,
 }
@@ -114,6 +117,7 @@ impl<'a> Plan<'a> {
             hidden,
             key: options.key.clone(),
             filter: options.filter.as_ref().map(|it| it.for_both(tables, now_seconds)),
+            partition_id: options.partition_id.clone(),
             time_column: None,
         };
         plan.add_key_expressions(&options.ignored_columns);
@@ -202,7 +206,7 @@ impl<'a> Plan<'a> {
     }
 
     /// Gives the condition for the rows that the TTLs of both tables have deleted by then. Both sides evaluate the same text.
-    pub(super) fn expired(&self, at_seconds: u64) -> Option<String> {
+    pub(in crate::diff) fn expired(&self, at_seconds: u64) -> Option<String> {
         let each =
             self.tables.zip(self.tables.swapped()).map(|(own, other)| expired_in(own, other, at_seconds));
         Some(format!("({}) AND ({})", each.left?, each.right?))
@@ -285,6 +289,16 @@ fn way(table: &Table, column: &Column) -> Way {
         (name, Some((_, allowance))) if ADDING.contains(&name) => Way::Rounded(*allowance),
         _ => Way::Unsure,
     }
+}
+
+/// Whether two states of this column can have one result, and yet give different ones after further rows.
+pub(super) fn holds_more_than_its_result(column: &Column) -> bool {
+    let arguments = Type::parse(&column.data_type).arguments;
+    let function = arguments.iter().find(|it| it.parse::<u32>().is_err());
+    let is_plain = |name: &str| ["count", "sum", "min", "max", "groupbitmap"].contains(&name);
+    column.is_state()
+        && column.is_stored()
+        && function.is_none_or(|it| it.contains("Distinct") || !is_plain(&base_name(it)))
 }
 
 /// Gives the condition for a row of a SummingMergeTree that the next merge drops, because all its sums are 0. FINAL shows such a row

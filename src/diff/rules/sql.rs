@@ -1,13 +1,13 @@
 //! The queries with which one side hashes its rows. Each is a [`Select`], to which the side adds its servers and its settings.
 
 use super::pair::Pair;
-use super::plan::{Compared, Plan, Value, Way, emptied};
+use super::plan::{Compared, Plan, Value, Way, emptied, holds_more_than_its_result};
 use publication_protocol::sql::data_type::{Kind, Type};
 use publication_protocol::sql::parse::TableName;
-use publication_protocol::sql::quoting::identifier;
+use publication_protocol::sql::quoting::{identifier, literal};
 
 /// This number tells a server from all others, also from one whose disk was cloned.
-pub(in crate::diff) const SERVER: &str = "cityHash64(toString(serverUUID()), hostName(), tcpPort())";
+pub(crate) const SERVER: &str = "cityHash64(toString(serverUUID()), hostName(), tcpPort())";
 /// The values of all rows that are read for the report have about this many characters at most.
 const SHOWN_CHARACTERS: usize = 8_000_000;
 const VALUE_CHARACTERS_MAX: usize = 1_000;
@@ -58,6 +58,31 @@ impl<'a> Queries<'a> {
         let unsure = self.plan.columns.iter().filter(|it| it.way == Way::Unsure);
         columns.extend(unsure.map(|it| sum(&hash(["__row", &self.value(it).hashed]))));
         Select { columns, group_by: Some("__bucket"), ..self.selected() }
+    }
+
+    /// Gives the words of the first read for all rows together. One more sum covers what that read leaves out: the bytes of
+    /// aggregate states, whose results do not show all that they hold, and the rows that expire after `now_seconds`.
+    pub(in crate::diff) fn total(self, now_seconds: u64) -> Select {
+        let Select { mut columns, .. } = self.buckets();
+        columns[1] = "toUInt64(0)".to_owned();
+        let states = self.plan.tables.left.columns.iter().filter(|it| holds_more_than_its_result(it));
+        let states = Vec::from_iter(states.map(|it| format!("toString({})", identifier(&it.name))));
+        let all = hash(states.iter().map(String::as_str).chain(["__row"]));
+        columns.push(match self.plan.expired(now_seconds) {
+            Some(expired) => format!("sumIf({all}, NOT ({expired}))"),
+            None if states.is_empty() => "toUInt64(0)".to_owned(),
+            None => format!("sum({all})"),
+        });
+        Select { columns, ..self.selected() }
+    }
+
+    /// Gives a hash of each sorting key with its highest version. It reads without FINAL, so it also sees the deleted keys.
+    pub(in crate::diff) fn versions(self, version: &str) -> Select {
+        let key = self.plan.tables.left.sorting_key.join(", ");
+        let mut select = self.unexpired();
+        select.with += &format!(", cityHash64(toString(tuple({key}))) AS __sorted");
+        let columns = vec![format!("cityHash64(__sorted, max({})) AS __version", identifier(version))];
+        Select { columns, is_final: false, group_by: Some("__sorted"), ..select }
     }
 
     /// Gives each server that is reached, with the number and the hashes of the rows that the first read selects.
@@ -148,6 +173,7 @@ impl<'a> Queries<'a> {
                 .filter
                 .iter()
                 .flat_map(|it| it.conditions(table, &qualified(&table.name)))
+                .chain(plan.partition_id.iter().map(|id| format!("_partition_id = {}", literal(id))))
                 .chain(emptied(table).map(|it| format!("identity(NOT ({it}))")))
                 .collect(),
             ..Select::default()

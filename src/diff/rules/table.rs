@@ -15,7 +15,7 @@ const OTHER_STORES: [&str; 8] =
 
 /// Where the rows of a table with some engine are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::diff) enum Storage {
+pub(crate) enum Storage {
     MergeTree,
     /// Each server stores rows, with another engine than a MergeTree.
     OtherEngine,
@@ -27,7 +27,7 @@ pub(in crate::diff) enum Storage {
 }
 
 impl Storage {
-    pub(in crate::diff) fn of(engine: &str) -> Self {
+    pub(crate) fn of(engine: &str) -> Self {
         match engine {
             _ if engine.ends_with("MergeTree") => Self::MergeTree,
             _ if OTHER_STORES.contains(&engine) => Self::OtherEngine,
@@ -37,7 +37,7 @@ impl Storage {
         }
     }
 
-    pub(in crate::diff) fn has_rows(self) -> bool {
+    pub(crate) fn has_rows(self) -> bool {
         !matches!(self, Self::Queue | Self::Elsewhere)
     }
 }
@@ -58,21 +58,24 @@ pub(in crate::diff) enum Merging {
 }
 
 /// A row of `system.tables`.
-#[derive(Debug, Clone, Deserialize)]
-pub(in crate::diff) struct Listed {
+#[derive(Debug, Clone, Default, Deserialize, PartialEq, Eq)]
+pub(crate) struct Listed {
     pub name: String,
     pub uuid: String,
     pub engine: String,
-    engine_full: String,
-    create_table_query: String,
-    as_select: String,
-    sorting_key: String,
-    partition_key: String,
+    pub engine_full: String,
+    pub create_table_query: String,
+    pub as_select: String,
+    pub sorting_key: String,
+    pub partition_key: String,
 }
 
 impl Listed {
+    pub(crate) const FIELDS: &str =
+        "name, uuid, engine, engine_full, create_table_query, as_select, sorting_key, partition_key";
+
     /// Gives the table that has the rows of a Distributed table or of a materialized view with TO, and the cluster of the former.
-    pub(in crate::diff) fn leads_to(&self) -> Option<(TableName, Option<String>)> {
+    pub(crate) fn leads_to(&self) -> Option<(TableName, Option<String>)> {
         if self.engine == "Distributed" {
             let engine = Engine::parse(&self.engine_full);
             return Some((TableName { database: engine.text(1)?, table: engine.text(2)? }, engine.text(0)));
@@ -85,13 +88,13 @@ impl Listed {
         Some((TableName { database: unquoted(to[1]), table: unquoted(to[3]) }, None))
     }
 
-    pub(in crate::diff) fn is_materialized_view(&self) -> bool {
+    pub(crate) fn is_materialized_view(&self) -> bool {
         self.engine == "MaterializedView"
     }
 }
 
 /// Gives the names that the inner table of a materialized view without TO can have.
-pub(in crate::diff) fn inner_names(view: &str, uuid: &str) -> [String; 2] {
+pub(crate) fn inner_names(view: &str, uuid: &str) -> [String; 2] {
     [format!(".inner_id.{uuid}"), format!(".inner.{view}")]
 }
 
@@ -154,6 +157,8 @@ pub(in crate::diff) struct Table {
     pub merging: Merging,
     /// It is a plain MergeTree, whose rows no merge changes.
     pub is_plain: bool,
+    /// It is the version column of an engine whose FINAL hides deleted keys.
+    pub version_of_deletes: Option<String>,
     pub columns: Vec<Column>,
     /// The login may not read these further columns.
     pub hidden_columns: Vec<String>,
@@ -213,6 +218,8 @@ impl Table {
             is_replicated: listed.engine.ends_with("MergeTree") && family != listed.engine,
             merging,
             is_plain: family == "MergeTree",
+            version_of_deletes: (family == "ReplacingMergeTree" && engine.own_arguments().len() == 2)
+                .then(|| unquoted(first)),
             columns,
             hidden_columns,
             sorting_key: elements(&listed.sorting_key),

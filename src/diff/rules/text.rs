@@ -12,7 +12,7 @@ pub(super) fn reads(expression: &str, column: &str) -> bool {
 }
 
 /// Gives the elements of a key as `system.tables` prints it.
-pub(super) fn elements(key: &str) -> Vec<String> {
+pub(crate) fn elements(key: &str) -> Vec<String> {
     let list = split_arguments(&format!("({key})")).map(|(items, _)| items).unwrap_or_default();
     let [only] = list.as_slice() else { return list };
     match split_arguments(only.strip_prefix("tuple").unwrap_or(only)) {
@@ -22,7 +22,7 @@ pub(super) fn elements(key: &str) -> Vec<String> {
 }
 
 /// Splits the text at each of its outer words or symbols for which `ends` holds.
-pub(super) fn split(text: &str, mut ends: impl FnMut(&str) -> bool) -> Vec<&str> {
+pub(crate) fn split(text: &str, mut ends: impl FnMut(&str) -> bool) -> Vec<&str> {
     let (mut pieces, mut start) = (Vec::new(), 0);
     for part in outer_parts(text).into_iter().filter(|part| ends(&text[part.clone()])) {
         pieces.push(text[start..part.start].trim_start());
@@ -33,7 +33,7 @@ pub(super) fn split(text: &str, mut ends: impl FnMut(&str) -> bool) -> Vec<&str>
 }
 
 /// Whether one of these words or symbols stands outside of all brackets and quotes.
-pub(super) fn has_outer(text: &str, words: &[&str]) -> bool {
+pub(crate) fn has_outer(text: &str, words: &[&str]) -> bool {
     split(text, |part| words.iter().any(|word| word.eq_ignore_ascii_case(part))).len() > 1
 }
 

@@ -1,0 +1,104 @@
+//! `import --finish` plans every publication, has the writers stopped, copies the rest, and publishes.
+
+use super::{Run, screen};
+use crate::cli::confirm;
+use crate::cli::exit::REFUSED;
+use crate::cli::failure::Stop;
+use crate::cli::output::{Format, note};
+use crate::import::{Ending, Import};
+use std::collections::BTreeSet;
+use std::process::{Command, Stdio};
+use std::time::Instant;
+
+impl Run<'_> {
+    pub(super) async fn finish(&mut self, import: &mut Import<'_>) -> Result<u8, Stop> {
+        note("Waiting for the new replicas, and planning the publications.");
+        import.replicate().await?;
+        import.name_candidates().await?;
+        let planned = self.publications.plan(&import.candidates(), self.report).await;
+        import.take_back_candidates().await?;
+        let written_before = planned?;
+        if !self.report.errors.is_empty() {
+            return Ok(REFUSED);
+        }
+        // Whoever stops the writers should know of an approval first.
+        self.report.warnings.iter().for_each(|warning| note(&format!("warning: {warning}")));
+        self.report.told_warnings = self.report.warnings.len();
+        let stopped = self.stop_writers(import).await?;
+        let code = self.switch(import, &written_before).await;
+        self.report.pause_seconds = stopped.elapsed().as_secs_f64();
+        code
+    }
+
+    /// Gives the time since which they have been stopped.
+    async fn stop_writers(&self, import: &Import<'_>) -> Result<Instant, Stop> {
+        let Some(command) = self.args.stop_writers.clone() else {
+            if self.args.yes {
+                return Ok(self.begun);
+            }
+            note(&screen::pause(import.reports()));
+            let question = "Stop the source's writers now. Type yes when they have stopped: ";
+            let consent = confirm::yes(std::io::stderr(), Format::Table, question, "").await;
+            return consent
+                .map(|()| Instant::now())
+                .map_err(|why| Stop::Refused(format!("{why}. Nothing was published, and the copy is kept")));
+        };
+        note("Stopping the writers.");
+        let (begun, (sender, ended)) = (Instant::now(), tokio::sync::oneshot::channel());
+        // Standard output is for the report. Neither a signal nor the end of the program waits for this thread.
+        std::thread::spawn(move || {
+            sender.send(
+                Command::new("sh").args(["-c", &command]).stdout(Stdio::from(std::io::stderr())).status(),
+            )
+        });
+        let why = match ended.await {
+            Ok(Ok(status)) if status.success() => return Ok(begun),
+            Ok(Ok(status)) => status.to_string(),
+            Ok(Err(error)) => error.to_string(),
+            Err(error) => error.to_string(),
+        };
+        Err(Stop::Refused(format!(
+            "--stop-writers failed ({why}). Nothing was published, and the copy is kept"
+        )))
+    }
+
+    async fn switch(
+        &mut self,
+        import: &mut Import<'_>,
+        written_before: &BTreeSet<String>,
+    ) -> Result<u8, Stop> {
+        note("Copying the rest.");
+        screen::beside(self.progress, self.destination, import.copy_the_rest(self.args.wait, &note)).await?;
+        import.name_candidates().await?;
+        let looked = import.look().await;
+        if looked != Ok(BTreeSet::new()) {
+            import.take_back_candidates().await?;
+            return Err(Stop::Refused(format!(
+                "a writer went on, and changed {}. Nothing was published. Stop it, and run the command again",
+                Vec::from_iter(looked?).join(", ")
+            )));
+        }
+        let candidates = import.candidates();
+        note(&format!("Publishing {} table(s).", candidates.len()));
+        let objects = self.publications.create(&candidates, written_before).await?;
+        let code = self
+            .publications
+            .follow(&objects, self.report, &mut |table| import.note_published(table))
+            .await?;
+        if code != 0 {
+            return Ok(code);
+        }
+        let after = "the tables were published, but they may lack the source's last rows";
+        let changed = import.look().await.map_err(|error| error.within(after))?;
+        if !changed.is_empty() {
+            return Err(Stop::Refused(format!(
+                "a writer went on, and {} changed while the tables were published. Do not use the new cluster yet. \
+                 Stop the writer, and run the command again with{}",
+                Vec::from_iter(changed.iter().map(String::as_str)).join(", "),
+                String::from_iter(changed.iter().map(|name| format!(" --replace {name}")))
+            )));
+        }
+        import.clean_up().await?;
+        self.end(Ending::Finished)
+    }
+}

@@ -1,0 +1,267 @@
+//! The `import` command moves a database from another cluster while its application runs, and publishes it when the writers stop.
+
+mod finish;
+mod publications;
+mod screen;
+
+use super::access::{Access, stated};
+use super::clusters;
+use super::diff::{Name, OTHER, Source};
+use super::exit::{self, COULD_NOT_TELL, REFUSED, usage_error};
+use super::failure::Stop;
+use super::output::{Format, note, tell};
+use super::publish::{Connection, Place};
+use super::submit::{self, Kube, duration};
+use super::target::{qualified, reference};
+use crate::api::ClusterRef;
+use crate::import::{Destination, Ending, Host, Import, Origin, Progress, Report, Scope, Wish};
+use crate::loader::Session;
+use publications::Publications;
+use std::collections::BTreeSet;
+use std::io::IsTerminal;
+use std::process::ExitCode;
+use std::time::{Duration, Instant};
+
+pub(super) const EXIT_CODES: &str = "Exit code: 0 done, 1 refused or a writer went on, 2 a publication is not finished yet, \
+    3 could not tell or interrupted, 4 a publication is Blocked.";
+const TABLES: &str = "Tables";
+const FINISH: &str = "With --finish";
+
+#[derive(Debug, clap::Args)]
+pub(super) struct Args {
+    /// The database on the new cluster, or one table as DATABASE.TABLE. Put a name that has a dot in backticks.
+    #[arg(value_name = "DATABASE[.TABLE]", value_parser = Name::parse)]
+    subject: Name,
+    /// Show what would be created, copied and refused, and change nothing.
+    #[arg(long, conflicts_with_all = ["finish", "cancel"])]
+    dry_run: bool,
+    /// Catch up, have the writers stopped, copy the rest, and publish every table.
+    #[arg(long, conflicts_with = "cancel")]
+    finish: bool,
+    /// Drop the working tables, with all that was copied.
+    #[arg(long)]
+    cancel: bool,
+    /// Leave this table or view out. Can be repeated.
+    #[arg(long, value_name = "TABLE", conflicts_with = "cancel", help_heading = TABLES)]
+    skip: Vec<String>,
+    /// Replace this table although it has other rows, and retain the old one. Can be repeated.
+    #[arg(long, value_name = "TABLE", conflicts_with = "cancel", help_heading = TABLES)]
+    replace: Vec<String>,
+    /// Keep a replaced table for a rollback this long.
+    #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "7d", help_heading = TABLES)]
+    retain: Duration,
+    /// Run this shell command to stop the source's writers, instead of asking you.
+    #[arg(long, value_name = "COMMAND", requires = "finish", help_heading = FINISH)]
+    stop_writers: Option<String>,
+    /// Do not ask, because the writers have stopped already.
+    #[arg(short, long, requires = "finish", help_heading = FINISH)]
+    yes: bool,
+    /// Wait this long for the rows that are still on their way on the source.
+    #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "5m", help_heading = FINISH)]
+    wait: Duration,
+    /// Stop following the publications after this long, with exit code 2. They continue.
+    #[arg(long, value_name = "DURATION", value_parser = duration, help_heading = FINISH)]
+    timeout: Option<Duration>,
+    /// The PublicationCluster. Defaults to the only one that the namespace may use.
+    #[arg(long, value_name = "[NAMESPACE/]NAME", value_parser = submit::cluster)]
+    cluster: Option<ClusterRef>,
+    /// Namespace of the ClusterPublications. Defaults to the namespace of the kubeconfig context.
+    #[arg(short, long)]
+    namespace: Option<String>,
+    /// Output format.
+    #[arg(short, long, value_enum, default_value_t)]
+    output: Format,
+    #[command(flatten)]
+    from: Source,
+    /// That server's native port, as the new servers reach it. Defaults to the URL's host, with TLS if the URL has it.
+    #[arg(long, env = "CLICKHOUSE_FROM_ADDRESS", hide_env_values = true, value_name = "HOST[:PORT]", value_parser = Host::parse, help_heading = OTHER)]
+    from_address: Option<Host>,
+    #[command(flatten)]
+    connection: Connection,
+    #[command(flatten)]
+    access: Access,
+}
+
+/// Words the options that `diff` has too for this command.
+pub(super) fn option(arg: clap::Arg) -> clap::Arg {
+    if arg.get_help_heading() == Some(OTHER) {
+        arg.help_heading("The source")
+    } else {
+        Connection::always(arg)
+    }
+}
+
+impl Args {
+    fn names(&self) -> (&str, Option<&str>) {
+        match &self.subject {
+            Name::Database(database) => (database, None),
+            Name::Table(name) => (&name.database, Some(&name.table)),
+        }
+    }
+
+    /// Gives none for `--cancel`, which needs no source.
+    fn wish(&self) -> Result<Option<Wish>, Stop> {
+        let refused = |why: &str| Stop::Refused(why.to_owned());
+        if self.cancel {
+            return Ok(None);
+        }
+        if let Some(name) =
+            self.skip.iter().find(|it| self.replace.contains(it) || self.names().1 == Some(it))
+        {
+            return Err(Stop::Refused(format!("--skip: {name} is also named to be imported or replaced")));
+        }
+        let can_ask = self.output == Format::Table && std::io::stdin().is_terminal();
+        if self.finish && !(can_ask || self.yes || self.stop_writers.is_some()) {
+            return Err(refused(
+                "--finish has no terminal to ask on. Pass --stop-writers COMMAND, or --yes if the writers have stopped",
+            ));
+        }
+        let session = self.from.session().ok_or_else(|| refused("name the source with --from-url"))??;
+        let host = match &self.from_address {
+            Some(host) => host.clone(),
+            None => Host::parse(session.label())
+                .map_err(|_| refused("name the source's native port with --from-address"))?
+                .without_port(),
+        };
+        let (database, table) = self.names();
+        let origin = Origin {
+            is_secure: self.from.url().is_some_and(|it| it.to_ascii_lowercase().starts_with("https:")),
+            cluster: stated(self.from.from_clickhouse_cluster.as_ref()),
+            database: stated(self.from.from_database.as_ref()).unwrap_or_else(|| database.to_owned()),
+            session,
+            host,
+        };
+        let scope = Scope {
+            table: table.map(str::to_owned),
+            skipped: self.skip.clone(),
+            replaced: self.replace.clone(),
+        };
+        // A scheduler keeps standard error in its log, where no row value belongs.
+        let with_values = can_ask && std::io::stderr().is_terminal() && std::io::stdout().is_terminal();
+        Ok(Some(Wish { origin, scope, is_preview: self.dry_run, with_values }))
+    }
+}
+
+pub(super) fn main(args: &Args) -> ExitCode {
+    let (wish, session) =
+        match args.wish().and_then(|wish| Ok((wish, args.connection.session_for("the import runs")?))) {
+            Ok(prepared) => prepared,
+            Err(Stop::Refused(why) | Stop::Unknown(why)) => return usage_error(&why),
+        };
+    exit::run(async {
+        let mut report = Report::default();
+        let code = run(args, wish, session, &mut report).await.unwrap_or_else(|stop| {
+            let code = if matches!(stop, Stop::Refused(_)) { REFUSED } else { COULD_NOT_TELL };
+            let (Stop::Refused(why) | Stop::Unknown(why)) = stop;
+            report.errors.push(why);
+            code
+        });
+        tell(&report, args.output, |report| screen::report(report, args.dry_run))?;
+        report.warnings[report.told_warnings..]
+            .iter()
+            .for_each(|warning| note(&format!("warning: {warning}")));
+        report.errors.iter().for_each(|why| note(&format!("error: {why}")));
+        Ok(code)
+    })
+}
+
+/// What the steps of one command share.
+struct Run<'a> {
+    args: &'a Args,
+    destination: &'a Destination,
+    progress: &'a Progress,
+    publications: &'a Publications<'a>,
+    report: &'a mut Report,
+    begun: Instant,
+}
+
+async fn run(args: &Args, wish: Option<Wish>, session: Session, report: &mut Report) -> Result<u8, Stop> {
+    let (begun, (database, _)) = (Instant::now(), args.names());
+    let mut kube = Kube::connect(&args.access, args.namespace.as_ref()).await?;
+    let (client, namespace) = (kube.client(), kube.namespace());
+    let cluster = reference(&match &args.cluster {
+        Some(cluster) => qualified(cluster, namespace),
+        None => clusters::for_author(client, namespace, database, None).await?,
+    });
+    // No table has an empty name, so this finds only the servers.
+    let servers =
+        Place { client, namespace, cluster: &cluster, database }.read(&args.connection, &session, "").await?;
+    let destination = Destination::connect(session, servers, database).await?;
+    kube.catch_signals(None)?;
+    let (progress, publications) = (Progress::default(), Publications::new(args, kube.clone(), cluster));
+    let mut run = Run {
+        args,
+        destination: &destination,
+        progress: &progress,
+        publications: &publications,
+        report,
+        begun,
+    };
+    let mut import = None;
+    let ended = tokio::select! {
+        ended = kube.unless_interrupted(run.steps(wish, &mut import)) => ended,
+        never = destination.hold(), if !args.dry_run => match never {},
+    };
+    if ended.is_err() {
+        destination.stop().await;
+    }
+    run.report.tables.extend(import.map(Import::into_reports).unwrap_or_default());
+    if !args.finish {
+        run.report.pause_seconds = run.report.tables.iter().fold(0.0, |sum, it| sum + it.seconds);
+    }
+    ended
+}
+
+impl<'a> Run<'a> {
+    /// The import is left in `slot`, so that its tables are reported however this ends.
+    async fn steps(&mut self, wish: Option<Wish>, slot: &mut Option<Import<'a>>) -> Result<u8, Stop> {
+        let Some(wish) = wish else { return self.cancel().await };
+        let import = slot.insert(Import::connect(wish, self.destination, self.progress).await?);
+        if !self.args.dry_run {
+            self.destination.take_turn(&note).await?;
+            let code = self.publications.await_earlier(self.report).await?;
+            if code != 0 {
+                return Ok(code);
+            }
+        }
+        let earlier = self.publications.earlier().await?;
+        if !self.args.dry_run {
+            self.destination.take_back_candidates(&earlier.submitted).await?;
+        }
+        screen::beside(self.progress, self.destination, import.survey(&earlier.published, self.report))
+            .await?;
+        if self.args.dry_run {
+            self.report.created = import.to_create();
+        }
+        if !self.report.errors.is_empty() {
+            return Ok(REFUSED);
+        }
+        if self.args.dry_run {
+            return self.end(Ending::Planned);
+        }
+        import.create(self.report).await?;
+        // The second pass has only what changed during the first, and so shows how long the writers will have to stop.
+        for step in ["Copying and comparing.", "Catching up."] {
+            note(step);
+            screen::beside(self.progress, self.destination, import.catch_up()).await?;
+        }
+        if self.args.finish { self.finish(import).await } else { self.end(Ending::Copied) }
+    }
+
+    async fn cancel(&mut self) -> Result<u8, Stop> {
+        self.destination.take_turn(&note).await?;
+        let earlier = self.publications.earlier().await?;
+        let pending = BTreeSet::from_iter(earlier.pending.iter().map(kube::ResourceExt::name_any));
+        self.report.warnings.extend(pending.iter().map(|name| {
+            format!("the ClusterPublication {name} has not ended, so its candidate stays. To drop that too, delete it and repeat this command")
+        }));
+        self.destination.take_back_candidates(&earlier.submitted).await?;
+        self.destination.cancel(self.args.names().1, self.report).await?;
+        self.end(Ending::Cancelled)
+    }
+
+    fn end(&mut self, ending: Ending) -> Result<u8, Stop> {
+        self.report.result = ending;
+        Ok(0)
+    }
+}

@@ -1,0 +1,252 @@
+//! Plans, creates and follows the ClusterPublications of an import, and finds those of earlier runs.
+
+use super::Args;
+use crate::api::{
+    COPIED_FROM_ANNOTATION, ClusterPublication, ClusterRef, IMPORTED_FROM_ANNOTATION, Outcome, PlanMode,
+    Retain, TABLE_ROWS_ANNOTATION,
+};
+use crate::cli::display::view::View;
+use crate::cli::display::watch::{Viewer, follow};
+use crate::cli::exit::exit_code;
+use crate::cli::failure::{Failure, Stop};
+use crate::cli::output::note;
+use crate::cli::remote_plan::ask;
+use crate::cli::submit::{Kube, Options, Rows, Spec, Submission};
+use crate::cli::target::{Table, qualified};
+use crate::import::{Ready, Report, each};
+use crate::presentation::note::Level;
+use kube::ResourceExt;
+use kube::api::ListParams;
+use publication_protocol::types::rule::Rule;
+use std::collections::BTreeSet;
+
+pub(super) struct Publications<'a> {
+    args: &'a Args,
+    kube: Kube,
+    cluster: ClusterRef,
+    options: Options,
+}
+
+/// What earlier runs have asked the operator for.
+#[derive(Default)]
+pub(super) struct Earlier {
+    pub pending: Vec<ClusterPublication>,
+    /// These candidates are the operator's, because their publications have not failed.
+    pub submitted: BTreeSet<String>,
+    /// These are the digests of the sources from which tables were published.
+    pub published: BTreeSet<String>,
+}
+
+impl<'a> Publications<'a> {
+    pub(super) fn new(args: &'a Args, kube: Kube, cluster: ClusterRef) -> Self {
+        Self { args, kube, cluster, options: Options::default() }
+    }
+
+    pub(super) async fn earlier(&self) -> Result<Earlier, Stop> {
+        let (mut earlier, cluster) = (Earlier::default(), qualified(&self.cluster, self.kube.namespace()));
+        for object in self.kube.api::<ClusterPublication>().list(&ListParams::default()).await? {
+            let table = Table::of(&object);
+            let is_here = table.cluster == cluster && table.database == self.args.names().0;
+            let Some(digest) =
+                object.annotations().get(IMPORTED_FROM_ANNOTATION).filter(|_| is_here).cloned()
+            else {
+                continue;
+            };
+            let outcome = object.status.as_ref().and_then(|it| it.outcome);
+            earlier
+                .submitted
+                .extend((outcome != Some(Outcome::Failed)).then(|| object.spec.candidate.clone()));
+            match outcome {
+                Some(Outcome::Succeeded) => _ = earlier.published.insert(digest),
+                Some(Outcome::Failed) => {}
+                Some(Outcome::Blocked) | None => earlier.pending.push(object),
+            }
+        }
+        Ok(earlier)
+    }
+
+    /// A publication of a killed run changes its target whenever it ends, so nothing may begin before that. Gives an exit code.
+    pub(super) async fn await_earlier(&self, report: &mut Report) -> Result<u8, Stop> {
+        for object in self.earlier().await?.pending {
+            note(&format!("Waiting for the ClusterPublication {} of an earlier run.", object.name_any()));
+            let view = self.outcome(&object, self.deadline()).await?;
+            if !matches!(view.outcome, Some(Outcome::Succeeded | Outcome::Failed)) {
+                report.errors.push(self.trouble(&object, &view));
+                return Ok(exit_code(view.outcome));
+            }
+        }
+        Ok(0)
+    }
+
+    /// Gives the report what the operator would refuse, and tells which empty targets it would refuse for an earlier write.
+    pub(super) async fn plan(
+        &self,
+        candidates: &[Ready],
+        report: &mut Report,
+    ) -> Result<BTreeSet<String>, Stop> {
+        let plan = async |ready: &'_ Ready| {
+            let submission = self.submission(ready, ready.replaces);
+            submission.rehearse(&submission.spec).await?;
+            let manifest = submission.manifest(&submission.spec);
+            Ok::<_, Stop>((
+                ready.table.clone(),
+                ask(self.kube.client(), self.kube.namespace(), &manifest, PlanMode::Full).await,
+            ))
+        };
+        let (mut written_before, mut to_approve) = (BTreeSet::new(), BTreeSet::new());
+        for (table, answer) in each(candidates, plan).await? {
+            let answer = answer.map_err(|why| {
+                Stop::Unknown(format!("the operator did not plan the publication of {table}: {why}"))
+            })?;
+            for finding in answer.findings() {
+                if finding.rule == Rule::R4.id() {
+                    to_approve.insert(table.clone());
+                } else if finding.level == Level::Block && finding.rule == Rule::X6.id() {
+                    written_before.insert(table.clone());
+                } else if finding.level == Level::Block {
+                    let is_older = finding.rule == Rule::X5.id();
+                    let remedy = if is_older {
+                        Some(
+                            "`import --cancel` drops the working table, which is older than its target"
+                                .to_owned(),
+                        )
+                    } else {
+                        finding.remedy
+                    };
+                    let remedy = remedy.map(|it| format!(". {it}")).unwrap_or_default();
+                    report.errors.push(format!(
+                        "the operator would block the publication of {table}: {}{remedy}",
+                        finding.message
+                    ));
+                }
+            }
+        }
+        if !to_approve.is_empty() {
+            let names = Vec::from_iter(to_approve).join(", ");
+            report.warnings.push(format!(
+                "the writers stay stopped until a reviewer gives an approval for the publication of {names}"
+            ));
+        }
+        Ok(written_before)
+    }
+
+    pub(super) async fn create(
+        &self,
+        candidates: &[Ready],
+        written_before: &BTreeSet<String>,
+    ) -> Result<Vec<ClusterPublication>, Stop> {
+        let create = async |ready: &'_ Ready| {
+            let submission = self.submission(ready, ready.replaces || written_before.contains(&ready.table));
+            let mut annotations = vec![
+                (IMPORTED_FROM_ANNOTATION, ready.source_digest.clone()),
+                (TABLE_ROWS_ANNOTATION, ready.rows.to_string()),
+            ];
+            annotations.extend(ready.structure.clone().map(|digest| (COPIED_FROM_ANNOTATION, digest)));
+            submission.create(&submission.spec, &annotations).await
+        };
+        each(candidates, create).await
+    }
+
+    /// Gives the highest exit code of the publications.
+    pub(super) async fn follow(
+        &self,
+        objects: &[ClusterPublication],
+        report: &mut Report,
+        published: &mut dyn FnMut(&str),
+    ) -> Result<u8, Stop> {
+        let (mut code, deadline) = (0, self.deadline());
+        for object in objects {
+            let view = self.outcome(object, deadline).await?;
+            match view.outcome {
+                Some(Outcome::Succeeded) => published(&object.spec.target),
+                _ => report.errors.push(self.trouble(object, &view)),
+            }
+            code = code.max(exit_code(view.outcome));
+        }
+        Ok(code)
+    }
+
+    /// A target whose writes are discarded is retained, so that none of its rows is lost.
+    fn submission(&self, ready: &Ready, discards_writes: bool) -> Submission<'_> {
+        let rows = if ready.is_exact {
+            Rows { exact: Some(ready.rows), min: None, ..Rows::ANY }
+        } else {
+            Rows { max: Some(ready.rows), ..Rows::ANY }
+        };
+        let spec = Spec {
+            cluster_ref: Some(self.cluster.clone()),
+            database: Some(self.args.names().0.to_owned()),
+            target: Some(ready.table.clone()),
+            candidate: Some(ready.candidate.clone()),
+            rows: Some(rows),
+            retain: discards_writes.then(|| Retain::of(self.args.retain)),
+            discard_writes: discards_writes,
+            ..Spec::default()
+        };
+        Submission::through(self.kube.clone(), &self.options, spec, &[])
+    }
+
+    fn deadline(&self) -> Option<tokio::time::Instant> {
+        self.args.timeout.map(|it| tokio::time::Instant::now() + it)
+    }
+
+    async fn outcome(
+        &self,
+        object: &ClusterPublication,
+        deadline: Option<tokio::time::Instant>,
+    ) -> Result<View, Stop> {
+        let (api, name) = (self.kube.api::<ClusterPublication>(), object.name_any());
+        let (now, mut last) = (api.get(&name).await?, Last { view: View::of(object) });
+        let missing = || Failure::from(format!("the ClusterPublication {name} was deleted"));
+        let late = async {
+            match deadline {
+                Some(deadline) => tokio::time::sleep_until(deadline).await,
+                None => std::future::pending().await,
+            }
+        };
+        follow(&mut last, (api, &now), |_| true, missing, late).await?;
+        Ok(last.view)
+    }
+
+    fn trouble(&self, object: &ClusterPublication, view: &View) -> String {
+        let what = match view.outcome {
+            Some(Outcome::Failed) => "has failed",
+            Some(Outcome::Blocked) => "is blocked",
+            _ => "has not finished",
+        };
+        let cause =
+            view.error.as_ref().map(|it| format!(": {} ({})", it.message, it.code)).unwrap_or_default();
+        format!(
+            "the publication of {} {what}{cause}. See `publication-operator status {} -n {}`, and then run the command again",
+            object.spec.target,
+            object.name_any(),
+            self.kube.namespace()
+        )
+    }
+}
+
+/// Keeps the last status of a publication, and says only what it waits for.
+struct Last {
+    view: View,
+}
+
+impl Viewer<ClusterPublication> for Last {
+    fn next(&mut self, object: &ClusterPublication) -> Result<bool, Failure> {
+        let (view, code) = (View::of(object), |view: &View| view.error.as_ref().map(|it| it.code.clone()));
+        if let Some(error) =
+            view.error.as_ref().filter(|_| view.outcome.is_none() && code(&view) != code(&self.view))
+        {
+            note(&format!("{} waits: {}", view.publication, error.message));
+        }
+        self.view = view;
+        Ok(true)
+    }
+
+    fn tick(&mut self, _: bool) -> Result<bool, Failure> {
+        Ok(true)
+    }
+
+    fn end(&mut self) -> Result<(), Failure> {
+        Ok(())
+    }
+}

@@ -1,0 +1,134 @@
+//! Writes the progress and the report of `import` for people.
+
+use crate::cli::diff::difference;
+use crate::cli::display::changes::seconds;
+use crate::cli::output::columns;
+use crate::cli::publish::{Line, draw};
+use crate::import::{Destination, Ending, Progress, Report, State, TableReport};
+use crate::presentation::text::size;
+use publication_protocol::types::text::printable;
+use std::convert::Infallible;
+use std::io::IsTerminal;
+use std::time::{Duration, Instant};
+
+const TICK: Duration = Duration::from_secs(1);
+/// A longer line would wrap, and could not be drawn over.
+const LINE_BYTES_MAX: usize = 78;
+const SLOWEST_MAX: usize = 5;
+
+/// Does the work, and shows its progress on a terminal.
+pub(super) async fn beside<T>(
+    progress: &Progress,
+    destination: &Destination,
+    work: impl Future<Output = T>,
+) -> T {
+    tokio::select! {
+        done = work => done,
+        never = show(progress, destination), if std::io::stderr().is_terminal() => match never {},
+    }
+}
+
+async fn show(progress: &Progress, destination: &Destination) -> Infallible {
+    let (_line, begun) = (Line, Instant::now());
+    loop {
+        tokio::time::sleep(TICK).await;
+        let standing = progress.standing(destination).await;
+        let left = standing.time_left.map(|it| format!(", about {} left", rounded(it))).unwrap_or_default();
+        let mut line = format!("  {}{left}", rounded(begun.elapsed()));
+        if standing.tables_left > 0 {
+            let each = standing.running.iter().map(|(name, percent)| format!("{name} {percent}%"));
+            line += &format!(", {} table(s): {}", standing.tables_left, Vec::from_iter(each).join(", "));
+        }
+        draw(&printable(&line, LINE_BYTES_MAX));
+    }
+}
+
+fn rounded(time: Duration) -> String {
+    match time.as_secs() {
+        few @ ..120 => format!("{few} s"),
+        some @ ..7_200 => format!("{} min", some / 60),
+        many => format!("{:.1} h", many as f64 / 3_600.0),
+    }
+}
+
+pub(super) fn report(report: &Report, is_dry_run: bool) -> String {
+    let mut blocks = Vec::new();
+    if !report.created.is_empty() {
+        blocks.push(format!(
+            "{}: {}.\n",
+            if is_dry_run { "To be created" } else { "Created" },
+            report.created.join(", ")
+        ));
+    }
+    let has_begun = is_dry_run || report.tables.iter().any(|it| it.state != State::Planned);
+    if has_begun && !report.tables.is_empty() && report.result != Ending::Cancelled {
+        blocks.push(tables(&report.tables));
+    }
+    blocks.extend(report.tables.iter().filter_map(|it| it.difference.as_ref()).map(difference));
+    if !report.by_hand.is_empty() {
+        let each = report.by_hand.iter().map(|it| {
+            let statements = String::from_iter(it.statements.iter().map(|sql| format!("{sql};\n")));
+            format!("-- {}: {}.\n{statements}", it.name, it.reason.replace('\n', " "))
+        });
+        blocks.push(format!("Left to you, on the new cluster:\n{}", String::from_iter(each)));
+    }
+    blocks.extend(match report.result {
+        Ending::Planned => Some("Dry run: nothing was changed.\n".to_owned()),
+        Ending::Copied => Some(format!("{}\nNothing is published yet. Repeat this command at any time, or add --finish.\n", pause(&report.tables))),
+        Ending::Finished => Some(format!(
+            "Every table has the source's rows, and the writers can use the new cluster. They were stopped for {}.\n",
+            seconds(Duration::from_secs_f64(report.pause_seconds))
+        )),
+        Ending::Cancelled => Some(format!("Dropped {} working table(s).\n", report.tables.len())),
+        Ending::Stopped => None,
+    });
+    blocks.join("\n")
+}
+
+fn tables(tables: &[TableReport]) -> String {
+    let head = ["TABLE", "STATE", "ROWS", "SIZE", "PARTITIONS", "COPIED"].map(str::to_owned);
+    let rows = tables.iter().map(|it| {
+        let counts = [it.partitions, it.copied_partitions].map(|count| count.to_string());
+        let [partitions, copied] = counts;
+        [
+            it.table.clone(),
+            format!("{:?}", it.state),
+            it.rows.to_string(),
+            size(it.bytes.cast_signed()),
+            partitions,
+            copied,
+        ]
+    });
+    let mut text = columns("", &Vec::from_iter([head].into_iter().chain(rows)));
+    for TableReport { table, expired_rows, not_compared, .. } in tables {
+        if *expired_rows > 0 {
+            text += &format!(
+                "{table}: the source still shows {expired_rows} rows that the TTL will delete from the new table.\n"
+            );
+        }
+        if !not_compared.is_empty() {
+            let names = Vec::from_iter(not_compared.iter().map(String::as_str)).join(", ");
+            text += &format!(
+                "{table}: not compared, because their values depend on the order of merges or on the time: {names}.\n"
+            );
+        }
+    }
+    text
+}
+
+/// Says how long the changed partitions took, and in which tables.
+pub(super) fn pause<'a>(tables: impl IntoIterator<Item = &'a TableReport>) -> String {
+    let mut slow = Vec::from_iter(tables.into_iter().filter(|it| it.seconds > 0.0));
+    if slow.is_empty() {
+        return "No partition had to be copied again, so the writers would stop only for the publications."
+            .to_owned();
+    }
+    slow.sort_by(|a, b| b.seconds.total_cmp(&a.seconds));
+    let shown = |time: f64| seconds(Duration::from_secs_f64(time));
+    let each = slow.iter().take(SLOWEST_MAX).map(|it| format!("{} {}", it.table, shown(it.seconds)));
+    format!(
+        "The changed partitions took {} ({}). The writers would stop for about that long, and for the publications.",
+        shown(slow.iter().map(|it| it.seconds).sum()),
+        Vec::from_iter(each).join(", ")
+    )
+}

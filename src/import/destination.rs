@@ -1,0 +1,172 @@
+//! The new database. It creates the schema and the working tables, and gives these their names.
+
+use super::end::{End, Objects};
+use super::report::{Report, State, TableReport};
+use super::rules::names;
+use super::rules::schema::{ByHand, Creation};
+use super::turn::{Turn, kill};
+use super::{Result, each};
+use crate::diff::Reach;
+use crate::loader::Error::Refused;
+use crate::loader::{Candidate, PLAIN_COLUMNS, Route, Session, Target, setting_to_allow};
+use publication_protocol::sql::quoting::identifier;
+use std::collections::BTreeSet;
+use std::convert::Infallible;
+
+pub(crate) struct Destination {
+    pub(super) end: End,
+    /// It is a table that does not exist, and so describes only the servers.
+    pub(super) servers: Target,
+    pub(super) turn: Turn,
+}
+
+impl Destination {
+    pub(crate) async fn connect(session: Session, servers: Target, database: &str) -> Result<Self> {
+        let reach = Reach {
+            cluster: Some(servers.cluster.clone()),
+            cluster_option: "--clickhouse-cluster",
+            ..Reach::default()
+        };
+        let end = End::connect(session, reach, database, "--url").await?;
+        if end.all.servers.iter().any(|it| it.shard > 1) {
+            return Err(Refused(format!(
+                "the new cluster {} has several shards. Import into a cluster of one shard, add the others, and then run `rebalance`",
+                servers.cluster
+            )));
+        }
+        if !end.has_database().await? {
+            return Err(Refused(format!(
+                "the new cluster has no database {database} on some server, or your login has no grant on it. Run CREATE DATABASE IF NOT EXISTS {}{}",
+                identifier(database),
+                servers.on_cluster()
+            )));
+        }
+        Ok(Self { end, servers, turn: Turn::new(database) })
+    }
+
+    /// Shows other runs that this one is alive, until it is dropped.
+    pub(crate) async fn hold(&self) -> Infallible {
+        self.turn.hold(&self.end).await
+    }
+
+    /// Call it while [`Self::hold`] runs, and before anything is changed.
+    pub(crate) async fn take_turn(&self, tell: &dyn Fn(&str)) -> Result<()> {
+        self.turn.take(&self.end, tell).await
+    }
+
+    /// Ends this run's INSERTs, which would otherwise outlive the command.
+    pub(crate) async fn stop(&self) {
+        kill(&self.end, &self.turn.of_own_copies()).await;
+    }
+
+    /// Makes working tables of an import's candidates again, apart from those that a publication may still take.
+    pub(crate) async fn take_back_candidates(&self, submitted: &BTreeSet<String>) -> Result<()> {
+        let objects = self.end.objects().await?;
+        let free = objects.everywhere().filter(|it| !submitted.contains(&it.name));
+        let free = BTreeSet::from_iter(
+            free.filter_map(|it| Some((&it.name, names::of_candidate(&it.name, &it.uuid)?))),
+        );
+        let taken_back = each(free, async |(candidate, table)| {
+            objects.check_is_even(&self.end.database, candidate)?;
+            match objects.get(&names::working(table)) {
+                Some(_) => self.drop_table(candidate).await,
+                None => self.rename(candidate, &names::working(table)).await,
+            }
+        });
+        taken_back.await.map(drop)
+    }
+
+    /// Drops the working tables of the database, or that of only this table.
+    pub(crate) async fn cancel(&self, only: Option<&str>, report: &mut Report) -> Result<()> {
+        let objects = self.end.objects().await?;
+        let mut tables =
+            BTreeSet::from_iter(objects.everywhere().filter_map(|it| names::of_working(&it.name)));
+        tables.retain(|it| only.is_none_or(|only| only == *it));
+        each(&tables, async |table| self.drop_table(&names::working(table)).await).await?;
+        report.tables = tables
+            .into_iter()
+            .map(|it| TableReport { state: State::Dropped, ..TableReport::of(it) })
+            .collect();
+        Ok(())
+    }
+
+    pub(super) async fn target(&self, table: &str) -> Result<Target> {
+        Target::read(self.end.session(), Some(&self.servers.cluster), &self.end.database, table).await
+    }
+
+    /// A view that the server refuses is left to the user, because it may need a user or a database that only the source has.
+    pub(super) async fn create(&self, creation: &Creation, report: &mut Report) -> Result<()> {
+        match creation {
+            Creation::Table { name, definition } => {
+                let candidate = Candidate::new(self.end.session(), &self.servers, &Route::Local, name);
+                candidate.create_as(definition, true).await?;
+            }
+            Creation::Other { name, statement } => {
+                if let Some(why) = self.refusal_of(statement).await? {
+                    let reason = format!("the new cluster refused it: {why}");
+                    report.warnings.push(format!("{name} was not created, because {reason}"));
+                    report.by_hand.push(ByHand {
+                        name: name.clone(),
+                        reason,
+                        statements: vec![statement.clone()],
+                    });
+                    return Ok(());
+                }
+            }
+        }
+        report.created.push(creation.name().to_owned());
+        Ok(())
+    }
+
+    /// Runs a CREATE, with whatever settings the server demands for its types.
+    async fn refusal_of(&self, statement: &str) -> Result<Option<String>> {
+        let mut allowed = Vec::<String>::new();
+        loop {
+            let settings = Vec::from_iter(
+                PLAIN_COLUMNS.iter().copied().chain(allowed.iter().map(|it| (it.as_str(), "1"))),
+            );
+            let Err(error) = self.end.session().execute(statement, &settings).await else { return Ok(None) };
+            match (setting_to_allow(&error).filter(|name| allowed.iter().all(|it| it != name)), &error) {
+                (Some(name), _) => allowed.push(name.to_owned()),
+                (None, Refused(why)) => return Ok(Some(why.clone())),
+                (None, _) => return Err(error),
+            }
+        }
+    }
+
+    /// Leaves a working table that is a true copy of the target, and otherwise creates one.
+    pub(super) async fn prepare_working_table(
+        &self,
+        table: &str,
+        target: &Target,
+        objects: &Objects,
+    ) -> Result<()> {
+        let working = names::working(table);
+        if objects.everywhere().any(|it| it.name == working) {
+            objects.check_is_even(&self.end.database, &working)?;
+            if target.is_copied_by(self.end.session(), &working).await? {
+                return Ok(());
+            }
+            self.drop_table(&working).await?;
+        }
+        Candidate::new(self.end.session(), target, &Route::Local, &working).create().await
+    }
+
+    pub(super) async fn rename(&self, from: &str, to: &str) -> Result<()> {
+        let sql = format!(
+            "RENAME TABLE {} TO {}{}",
+            self.servers.sibling(from),
+            self.servers.sibling(to),
+            self.servers.on_cluster()
+        );
+        self.end
+            .session()
+            .execute(&sql, &[])
+            .await
+            .map_err(|error| error.within(&format!("cannot rename {from}")))
+    }
+
+    pub(super) async fn drop_table(&self, table: &str) -> Result<()> {
+        Candidate::new(self.end.session(), &self.servers, &Route::Local, table).drop_table(table).await
+    }
+}

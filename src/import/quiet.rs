@@ -1,0 +1,95 @@
+//! Waits for the rows that are still on their way into the source's tables, on any of its replicas.
+
+use super::Result;
+use super::end::{End, Named, POLL};
+use super::rules::object::Object;
+use super::rules::writers::{Statement, how_to_stop, inlets};
+use crate::loader::Error::Refused;
+use publication_protocol::sql::quoting::literal;
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+/// Returns once the server of the URL has every row of these tables, and nothing more is coming. It does not wait for merges.
+pub(super) async fn wait(
+    source: &End,
+    tables: &BTreeSet<String>,
+    limit: Duration,
+    tell: &dyn Fn(&str),
+) -> Result<()> {
+    let (begun, mut clear_looks, mut has_told) = (Instant::now(), 0, false);
+    let late = |what: &str| {
+        Refused(format!(
+            "the source is still being written to after {} s: {what}. Stop its writers and run the command again, or allow more time with --wait",
+            limit.as_secs()
+        ))
+    };
+    // Rows can pass from one place to the next between two reads, so one look is not enough.
+    while clear_looks < 2 {
+        let pending = Vec::from_iter(pending(source, tables).await?).join("; ");
+        if pending.is_empty() {
+            clear_looks += 1;
+            continue;
+        }
+        if begun.elapsed() > limit {
+            return Err(late(&pending));
+        }
+        if !std::mem::replace(&mut has_told, true) {
+            tell(&format!("Waiting for the source: {pending}."));
+        }
+        clear_looks = 0;
+        tokio::time::sleep(POLL).await;
+    }
+    let behind =
+        source.fetched(&source.own, tables, limit.saturating_sub(begun.elapsed()).max(POLL * 10)).await?;
+    behind.map_or(Ok(()), |it| {
+        Err(late(&format!(
+            "{} has not fetched all rows of {}, as system.replication_queue shows",
+            it.host, it.table
+        )))
+    })
+}
+
+/// Says what is on its way.
+pub(super) async fn pending(source: &End, tables: &BTreeSet<String>) -> Result<BTreeSet<String>> {
+    let (objects, database) = (source.objects().await?, &source.database);
+    let each = [&objects.own].into_iter().chain(objects.others.values());
+    let inlets = Vec::from_iter(each.flat_map(|all| inlets(all, database, tables)));
+    let among = source.among(BTreeSet::from_iter(inlets.iter().map(|it| &it.name)));
+    let names = async |select: String| -> Result<BTreeSet<String>> {
+        Ok(source.all.ask::<Named>(&select).await?.into_values().flatten().map(|it| it.name).collect())
+    };
+    let mut pending = BTreeSet::new();
+    for statement in source.all.ask::<Statement>(Statement::SELECT).await?.values().flatten() {
+        let named = inlets.iter().find(|it| statement.names(database, &it.name));
+        pending.extend(named.map(|it| format!("the query {} writes to {}", statement.query_id, it.name)));
+    }
+    let mut places = vec![
+        ("asynchronous_inserts WHERE", "has asynchronous inserts"),
+        ("mutations WHERE NOT is_done AND", "has an unfinished mutation"),
+    ];
+    if inlets.iter().any(|it| it.engine == "Distributed") {
+        places.insert(
+            0,
+            (
+                "distribution_queue WHERE data_files > 0 AND",
+                "has rows in its queue, which SYSTEM FLUSH DISTRIBUTED sends",
+            ),
+        );
+    }
+    for (place, what) in places {
+        let found = names(format!("SELECT DISTINCT table AS name FROM system.{place} {among}")).await?;
+        pending.extend(found.iter().map(|name| format!("{name} {what}")));
+    }
+    let buffers = inlets.iter().filter(|it| it.engine == "Buffer" && it.stored_bytes > 0);
+    pending.extend(
+        buffers.map(|it| format!("{} has rows in its buffer, which OPTIMIZE TABLE writes out", it.name)),
+    );
+    let mut refreshing = BTreeSet::new();
+    if inlets.iter().any(|it| it.is_refreshed()) {
+        let database = literal(database);
+        refreshing = names(format!("SELECT view AS name FROM system.view_refreshes WHERE database = {database} AND status != 'Disabled'")).await?;
+    }
+    let is_stopped = |it: &Object| it.is_refreshed() && !refreshing.contains(&it.name);
+    pending.extend(inlets.iter().filter(|it| !is_stopped(it)).filter_map(|it| how_to_stop(it)));
+    Ok(pending)
+}

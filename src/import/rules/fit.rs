@@ -1,0 +1,100 @@
+//! Decides whether a table of the new cluster can take the rows of a source table as they are.
+
+use super::object::Object;
+use crate::diff::{elements, has_outer, split};
+use publication_protocol::sql::data_type::Type;
+use publication_protocol::sql::quoting::identifier;
+use publication_protocol::sql::shape::Shape;
+use serde::Deserialize;
+
+/// A row of `system.columns`.
+#[derive(Debug, Clone, Deserialize)]
+pub(in crate::import) struct Column {
+    pub table: String,
+    pub name: String,
+    pub data_type: String,
+}
+
+impl Column {
+    /// Only the columns that have values in the parts are listed.
+    pub(in crate::import) const SELECT: &str = "SELECT table, name, type AS data_type FROM system.columns WHERE default_kind NOT IN ('ALIAS', 'EPHEMERAL')";
+
+    /// Some servers print the version of an aggregate state, and others leave it out.
+    fn declaration(&self) -> String {
+        let Type { name, mut arguments, text, .. } = Type::parse(&self.data_type);
+        let is_versioned =
+            name == "AggregateFunction" && arguments.first().is_some_and(|it| it.parse::<u32>().is_ok());
+        let data_type = if is_versioned {
+            text.replacen(&format!("{}, ", arguments.remove(0)), "", 1)
+        } else {
+            self.data_type.clone()
+        };
+        format!("{} {data_type}", identifier(&self.name))
+    }
+}
+
+/// Gives what only the source has after `-`, and what only the new table has after `+`. Further columns are no difference.
+pub(in crate::import) fn differences(
+    source: (&Object, &[&Column]),
+    new: (&Object, &[&Column]),
+) -> Vec<String> {
+    let shared =
+        Vec::from_iter(new.1.iter().copied().filter(|it| source.1.iter().any(|own| own.name == it.name)));
+    let (old, new) = (lines(source.0, source.1), lines(new.0, &shared));
+    let only = |sign: char, own: &[String], other: &[String]| {
+        Vec::from_iter(own.iter().filter(|it| !other.contains(it)).map(|it| format!("{sign} {it}")))
+    };
+    [only('-', &old, &new), only('+', &new, &old)].concat()
+}
+
+/// Gives all that decides which rows a table keeps. Codecs, indexes, settings and moves between disks do not.
+fn lines(table: &Object, columns: &[&Column]) -> Vec<String> {
+    let mut lines = Vec::from_iter(columns.iter().map(|it| it.declaration()));
+    lines.push(format!("ENGINE = {}", table.parsed_engine().without_replication()));
+    for (clause, key) in [
+        ("PARTITION BY", &table.partition_key),
+        ("ORDER BY", &table.sorting_key),
+        ("PRIMARY KEY", &table.primary_key),
+        ("SAMPLE BY", &table.sampling_key),
+    ] {
+        let key = elements(key);
+        lines.extend((!key.is_empty()).then(|| format!("{clause} ({})", key.join(", "))));
+    }
+    let Some(shape) = Shape::parse(&table.create_table_query) else {
+        // A clause is unknown, so the TTLs cannot be found.
+        return [lines, vec![table.create_table_query.clone()]].concat();
+    };
+    let rules = shape.ttls().flat_map(|it| split(it, |word| word == ","));
+    lines.extend(
+        rules.filter(|it| !has_outer(it, &["TO", "RECOMPRESS"])).map(|it| format!("TTL {}", it.trim())),
+    );
+    lines
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::object::tests::object;
+    use super::*;
+
+    #[test]
+    fn a_shorter_ttl_is_a_difference_and_a_move_or_a_further_column_is_none() {
+        let table =
+            |engine: &str| object("t", engine, &format!("CREATE TABLE d.t (`d` Date) ENGINE = {engine}"));
+        let column = |name: &str, data_type: &str| Column {
+            table: "t".into(),
+            name: name.into(),
+            data_type: data_type.into(),
+        };
+        let old = table("ReplacingMergeTree(d) ORDER BY d TTL d + 9 TO VOLUME 'cold', d + 60");
+        let new =
+            |ttl: &str| table(&format!("ReplicatedReplacingMergeTree('/t', 'r', d) ORDER BY d TTL {ttl}"));
+        let [plain, versioned] =
+            ["", "1, "].map(|it| column("m", &format!("AggregateFunction({it}sumMap, Array(UInt8))")));
+        let further = column("x", "UInt8");
+        assert_eq!(differences((&old, &[&plain]), (&new("d + 60"), &[&further, &versioned])), [""; 0]);
+        assert_eq!(
+            differences((&old, &[&further]), (&new("d + 15"), &[])),
+            ["- `x` UInt8", "- TTL d + 60", "+ TTL d + 15"]
+        );
+    }
+}

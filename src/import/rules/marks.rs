@@ -1,0 +1,167 @@
+//! Tells from the parts of a partition whether its rows have changed. A merge is no change.
+
+use serde::Deserialize;
+use std::collections::BTreeMap;
+
+/// A row of `system.parts`, in the order of [`Part::FIELDS`].
+#[derive(Debug, Clone, Copy, Deserialize)]
+pub(in crate::import) struct Part {
+    first_block: i64,
+    last_block: i64,
+    level: u32,
+    /// It is 0 if the part was never mutated.
+    mutation: u64,
+    checksum: u64,
+    rows: u64,
+}
+
+impl Part {
+    pub(in crate::import) const FIELDS: &str = "min_block_number, max_block_number, level, \
+        toUInt64(if(data_version = min_block_number, 0, data_version)), cityHash64(hash_of_all_files), rows";
+
+    fn covers(&self, other: &Self) -> bool {
+        self.first_block <= other.first_block && other.last_block <= self.last_block
+    }
+}
+
+/// The later ones weigh more.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::import) enum Change {
+    None,
+    /// Only a comparison can tell, as after a mutation or a TTL.
+    Unclear,
+    Written,
+}
+
+/// A partition on one server at one moment.
+#[derive(Debug, Clone, Default)]
+pub(in crate::import) struct Mark {
+    /// They are ordered by their blocks.
+    parts: Vec<Part>,
+    /// It is the block of the last lightweight UPDATE that has a patch part.
+    last_patch: i64,
+    /// An insert with a lower block number than these may still commit, or be fetched.
+    may_get_late_blocks: bool,
+}
+
+/// The partitions of one table, by their ids.
+#[derive(Debug, Clone, Default)]
+pub(in crate::import) struct Marks(pub BTreeMap<String, Mark>);
+
+impl Marks {
+    pub(in crate::import) fn add(&mut self, id: &str, mut parts: Vec<Part>, may_get_late_blocks: bool) {
+        parts.sort_by_key(|it| it.first_block);
+        let patched = id.strip_prefix("patch-").and_then(|rest| Some(rest.split_once('-')?.1));
+        let mark = self.0.entry(patched.unwrap_or(id).to_owned()).or_default();
+        match patched {
+            Some(_) => mark.last_patch = parts.iter().map(|it| it.last_block).fold(mark.last_patch, i64::max),
+            None => (mark.parts, mark.may_get_late_blocks) = (parts, may_get_late_blocks),
+        }
+    }
+
+    pub(in crate::import) fn of(&self, id: &str) -> Mark {
+        self.0.get(id).cloned().unwrap_or_default()
+    }
+
+    pub(in crate::import) fn rows(&self) -> u64 {
+        self.0.values().map(Mark::rows).sum()
+    }
+
+    pub(in crate::import) fn partitions(&self) -> usize {
+        self.0.values().filter(|it| it.rows() > 0).count()
+    }
+
+    /// Gives a text that every insert, mutation and UPDATE changes, and that a merge leaves alone.
+    pub(in crate::import) fn last_writes(&self) -> String {
+        String::from_iter(self.0.iter().filter(|(_, mark)| mark.rows() > 0).map(|(id, mark)| {
+            let blocks = mark.parts.iter().map(|it| it.last_block.max(it.mutation.cast_signed()));
+            format!("{id}:{};", blocks.fold(mark.last_patch, i64::max))
+        }))
+    }
+}
+
+impl Mark {
+    pub(in crate::import) fn rows(&self) -> u64 {
+        self.parts.iter().map(|it| it.rows).sum()
+    }
+
+    pub(in crate::import) fn has_several_parts(&self) -> bool {
+        self.parts.len() > 1
+    }
+
+    /// `keeps_rows` says that no merge of this table changes the number of its rows.
+    pub(in crate::import) fn change_since(&self, before: &Self, keeps_rows: bool) -> Change {
+        if self.last_patch > before.last_patch {
+            return Change::Written;
+        }
+        let is_gone = |old: &Part| old.rows > 0 && !self.parts.iter().any(|it| it.rows > 0 && it.covers(old));
+        let has_lost_rows = before.parts.iter().any(is_gone) || (keeps_rows && self.rows() != before.rows());
+        let each = self.parts.iter().filter(|it| it.rows > 0).map(|part| before.change_to(part));
+        each.fold(if has_lost_rows { Change::Unclear } else { Change::None }, Change::max)
+    }
+
+    /// Tells how a later part has come from these.
+    fn change_to(&self, part: &Part) -> Change {
+        let sources = Vec::from_iter(self.parts.iter().filter(|it| part.covers(it)));
+        let ends =
+            sources.first().zip(sources.last()).map(|(first, last)| (first.first_block, last.last_block));
+        if ends != Some((part.first_block, part.last_block)) {
+            return Change::Written;
+        }
+        // A mutation renames every part, but those that it does not touch keep their files.
+        let is_same = matches!(sources[..], [only] if only.checksum == part.checksum);
+        let has_gap = sources.windows(2).any(|it| it[0].last_block + 1 < it[1].first_block);
+        let is_merged = sources.iter().all(|it| it.level < part.level)
+            && sources.iter().map(|it| it.mutation).max() == Some(part.mutation)
+            && !(has_gap && self.may_get_late_blocks);
+        if is_same || is_merged { Change::None } else { Change::Unclear }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each part is written as FIRST_LAST_LEVEL_MUTATION_CHECKSUM_ROWS, and a patch part has a `p` before that.
+    fn mark(parts: &str, may_get_late_blocks: bool) -> Mark {
+        let mut marks = Marks::default();
+        for (id, is_patch) in [("202601", false), ("patch-f00d-202601", true)] {
+            let own = parts.split_whitespace().filter(|it| it.starts_with('p') == is_patch);
+            let parsed =
+                own.map(|it| serde_json::from_str(&format!("[{}]", it.replace('p', "").replace('_', ","))));
+            marks.add(id, parsed.map(Result::unwrap).collect(), may_get_late_blocks);
+        }
+        marks.of("202601")
+    }
+
+    #[test]
+    fn only_a_merge_or_a_mutation_without_effect_is_no_change() {
+        let before = "1_1_0_0_11_10 3_3_0_0_33_10";
+        for (now, expected) in [
+            (before, Change::None),
+            ("1_3_1_0_99_15", Change::None),
+            ("1_1_0_4_11_10 3_3_0_4_33_10", Change::None),
+            ("1_1_0_4_11_10 3_3_0_4_34_10", Change::Unclear),
+            ("1_3_1_4_99_20", Change::Unclear),
+            ("1_1_0_0_11_10", Change::Unclear),
+            ("1_3_1_0_99_0", Change::Unclear),
+            ("", Change::Unclear),
+            // A restarted server can give a dropped part's number to another insert.
+            ("1_1_0_0_11_10 3_3_0_0_77_10", Change::Unclear),
+            ("1_1_0_0_11_10 2_2_0_0_22_1 3_3_0_0_33_10", Change::Written),
+            ("1_4_1_0_99_20", Change::Written),
+            ("0_3_1_0_99_20", Change::Written),
+            ("1_1_0_0_11_10 3_3_0_0_33_10 p4_4_0_0_44_1", Change::Written),
+        ] {
+            assert_eq!(mark(now, false).change_since(&mark(before, false), false), expected, "{now}");
+        }
+    }
+
+    #[test]
+    fn a_merge_can_hide_a_late_block() {
+        let (before, merged) = ("1_1_0_0_11_10 3_3_0_0_33_10", mark("1_3_1_0_99_21", true));
+        assert_eq!(merged.change_since(&mark(before, true), false), Change::Unclear);
+        assert_eq!(merged.change_since(&mark(before, false), true), Change::Unclear);
+        assert_eq!(merged.change_since(&mark("1_1_0_0_11_10 2_3_1_0_33_11", true), true), Change::None);
+    }
+}

@@ -1,0 +1,9 @@
+//! The decisions of an import. Nothing here asks a server.
+
+pub(super) mod address;
+pub(super) mod fit;
+pub(super) mod marks;
+pub(super) mod names;
+pub(super) mod object;
+pub(super) mod schema;
+pub(super) mod writers;

@@ -1,0 +1,292 @@
+//! A table, view or dictionary of a database: what an import does with it, and which others it needs.
+
+use crate::diff::{Listed, Storage, has_outer, split};
+use publication_protocol::sql::engine::Engine;
+use publication_protocol::sql::lexer::{Token, spanned};
+use publication_protocol::sql::quoting::{identifier, literal};
+use serde::Deserialize;
+use std::collections::BTreeSet;
+use std::ops::{Deref, Range};
+
+/// These engines store nothing, and reach only tables of their own server.
+const PASSIVE: [&str; 6] = ["View", "MaterializedView", "Null", "Merge", "Buffer", "Dictionary"];
+/// These table functions reach nothing outside of the server.
+const LOCAL_FUNCTIONS: [&str; 14] = [
+    "numbers",
+    "numbers_mt",
+    "zeros",
+    "zeros_mt",
+    "values",
+    "view",
+    "viewIfPermitted",
+    "merge",
+    "dictionary",
+    "null",
+    "format",
+    "generateRandom",
+    "generateSeries",
+    "generate_series",
+];
+const HIDDEN: &str = "'[HIDDEN]'";
+
+/// A row of `system.tables`.
+#[derive(Debug, Clone, Default, Deserialize)]
+pub(in crate::import) struct Object {
+    #[serde(flatten)]
+    pub listed: Listed,
+    pub primary_key: String,
+    pub sampling_key: String,
+    pub storage_policy: String,
+    pub stored_rows: u64,
+    pub stored_bytes: u64,
+    /// These materialized views of the same database read it.
+    pub readers: Vec<String>,
+    /// It is the operator's control table, or a table of requests.
+    pub is_ours: bool,
+}
+
+impl Deref for Object {
+    type Target = Listed;
+
+    fn deref(&self) -> &Listed {
+        &self.listed
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::import) enum Kind {
+    MergeTree,
+    /// It stores rows that are not copied.
+    Stored,
+    /// It is created empty, and does nothing by itself.
+    Passive,
+    /// It is never created, for this reason.
+    Active(&'static str),
+}
+
+impl Object {
+    pub(in crate::import) const FIELDS: &str = "primary_key, sampling_key, storage_policy, ifNull(total_rows, 0) AS stored_rows, \
+        ifNull(total_bytes, 0) AS stored_bytes, arrayFilter((reader, its) -> its = database, dependencies_table, dependencies_database) AS readers, \
+        toBool(match(engine_full, '^KeeperMap\\\\(\\'/publication(_requests|_selftest)?/')) AS is_ours";
+
+    /// `all` is its database, and `table_functions` are those that its server has.
+    pub(in crate::import) fn kind(&self, all: &[Self], table_functions: &BTreeSet<String>) -> Kind {
+        let tokens = Vec::from_iter(spanned(&self.create_table_query).into_iter().map(|(token, _)| token));
+        let is_outside = |pair: &[Token]| {
+            matches!(pair, [Token::Word(name), Token::Symbol('(')]
+                if table_functions.contains(name) && !LOCAL_FUNCTIONS.contains(&name.as_str()))
+        };
+        let has_inner_table = self.is_materialized_view() && self.leads_to().is_none();
+        match Storage::of(&self.engine) {
+            Storage::MergeTree => Kind::MergeTree,
+            Storage::OtherEngine | Storage::Keeper => Kind::Stored,
+            Storage::Queue => Kind::Active("it would start to consume its queue"),
+            _ if has_inner_table && (!self.is_refreshed() || self.header_has("APPEND")) => Kind::Stored,
+            _ if self.is_refreshed() => Kind::Active("it would start to refresh"),
+            _ if self.has_secret() => Kind::Active("its definition has a secret, which the source hides"),
+            _ if !PASSIVE.contains(&self.engine.as_str())
+                || tokens.windows(2).any(is_outside)
+                || self.reads_outside(&tokens) =>
+            {
+                Kind::Active("it points outside of its server")
+            }
+            _ if self.is_materialized_view() && all.iter().all(|it| !it.readers.contains(&self.name)) => {
+                Kind::Active("the table that feeds it is not in this database")
+            }
+            _ => Kind::Passive,
+        }
+    }
+
+    /// Whether both are one object with one definition. A setting, such as the one that stops inserts, is no difference.
+    pub(in crate::import) fn is_like(&self, other: &Self) -> bool {
+        let [own, other] = [self, other]
+            .map(|it| (&it.uuid, split(&it.create_table_query, |word| word == "SETTINGS")[0].trim_end()));
+        own == other
+    }
+
+    pub(in crate::import) fn is_merge_tree(&self) -> bool {
+        Storage::of(&self.engine) == Storage::MergeTree
+    }
+
+    pub(in crate::import) fn parsed_engine(&self) -> Engine {
+        Engine::parse(&self.engine_full)
+    }
+
+    pub(in crate::import) fn has_secret(&self) -> bool {
+        self.create_table_query.contains(HIDDEN)
+    }
+
+    pub(in crate::import) fn is_refreshed(&self) -> bool {
+        self.is_materialized_view() && self.header_has("REFRESH")
+    }
+
+    /// Whether the keyword stands between a view's name and its columns.
+    fn header_has(&self, keyword: &str) -> bool {
+        let create = &self.create_table_query;
+        let tokens = spanned(create).into_iter().take_while(|(token, _)| *token != Token::Symbol('('));
+        let tokens = Vec::from_iter(tokens.map(|(_, at)| &create[at]));
+        tokens.windows(3).any(|it| it[1] == keyword && it[0] != "." && it[2] != ".")
+    }
+
+    /// Whether it is a dictionary whose source is anything but a table of its own server.
+    fn reads_outside(&self, tokens: &[Token]) -> bool {
+        let is = |token: &Token, words: &[&str]| matches!(token, Token::Word(it) if words.iter().any(|word| word.eq_ignore_ascii_case(it)));
+        let source = tokens.windows(2).position(|it| is(&it[0], &["SOURCE"]) && it[1] == Token::Symbol('('));
+        let Some(source) = source.filter(|_| self.create_table_query.starts_with("CREATE DICTIONARY")) else {
+            return false;
+        };
+        let mut source = tokens[source + 2..].iter().take_while(|it| **it != Token::Symbol(')'));
+        !source.next().is_some_and(|it| is(it, &["CLICKHOUSE", "NULL"]))
+            || source.any(|it| is(it, &["HOST", "PORT", "NAME"]))
+    }
+
+    /// Whether its TTL aggregates rows, so that two copies differ until both have merged.
+    pub(in crate::import) fn has_grouping_ttl(&self) -> bool {
+        has_outer(&self.engine_full, &["GROUP"])
+    }
+
+    /// Gives the other objects of its database that its definition names.
+    pub(in crate::import) fn needs<'a>(&self, database: &str, all: &'a [Self]) -> Vec<&'a Self> {
+        let named = BTreeSet::from_iter(
+            self.mentions(&self.create_table_query, database).into_iter().map(|it| it.name),
+        );
+        all.iter().filter(|it| it.name != self.name && named.contains(&it.name)).collect()
+    }
+
+    /// Gives a part of its definition with the new database in place of the old one.
+    pub(in crate::import) fn moved(&self, text: &str, old: &str, new: &str, all: &[Self]) -> String {
+        let mut text = text.to_owned();
+        for Mention { name, database } in self.mentions(&text, old).into_iter().rev().filter(|_| old != new) {
+            let is_known = all.iter().any(|it| it.name == name);
+            match database {
+                Written::Name(at) if is_known => text.replace_range(at, &identifier(new)),
+                Written::InText(at) if is_known => text.replace_range(at, &literal(&format!("{new}.{name}"))),
+                Written::Query(at, query) => {
+                    text.replace_range(at, &literal(&self.moved(&query, old, new, all)))
+                }
+                Written::Alone(at) if name == old => text.replace_range(at, &literal(new)),
+                _ => {}
+            }
+        }
+        text
+    }
+
+    fn mentions(&self, text: &str, database: &str) -> Vec<Mention> {
+        // In a view or a table, a text without the database is more likely a value than a name.
+        let has_names_as_texts = !self.engine.ends_with("View") && !self.is_merge_tree();
+        let (tokens, mut found) = (spanned(text), Vec::new());
+        for (index, (token, at)) in tokens.iter().enumerate() {
+            let mut add = |name: &str, database| found.push(Mention { name: name.to_owned(), database });
+            let follows_query = index > 0 && tokens[index - 1].0 == Token::Word("QUERY".to_owned());
+            match (token, &tokens[index + 1..]) {
+                (
+                    Token::Word(own) | Token::Quoted(own),
+                    [(Token::Symbol('.'), _), (Token::Word(name) | Token::Quoted(name), _), ..],
+                ) if own == database => add(name, Written::Name(at.clone())),
+                (Token::Text(query), _) if follows_query => {
+                    self.mentions(query, database).iter().for_each(|it| add(&it.name, Written::Elsewhere));
+                    add("", Written::Query(at.clone(), query.clone()));
+                }
+                (Token::Text(text), _) => {
+                    match text.strip_prefix(database).and_then(|it| it.strip_prefix('.')) {
+                        Some(name) => add(name, Written::InText(at.clone())),
+                        None if text == database
+                            && index > 0
+                            && tokens[index - 1].0 == Token::Word("TABLE".to_owned()) =>
+                        {
+                            add(text, Written::Elsewhere)
+                        }
+                        None if has_names_as_texts => add(text, Written::Alone(at.clone())),
+                        None => {}
+                    }
+                }
+                _ => {}
+            }
+        }
+        found
+    }
+}
+
+/// A place in a definition that may name an object of its database.
+struct Mention {
+    name: String,
+    database: Written,
+}
+
+/// Where the database's name stands in a mention.
+enum Written {
+    /// It is the first part of `shop.events`.
+    Name(Range<usize>),
+    /// It is part of the text `'shop.events'`.
+    InText(Range<usize>),
+    /// The text is one name, which may be that of the database.
+    Alone(Range<usize>),
+    /// It is somewhere in the query of a dictionary.
+    Query(Range<usize>, String),
+    Elsewhere,
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use super::*;
+
+    pub(in crate::import::rules) fn object(name: &str, engine_full: &str, create: &str) -> Object {
+        let listed = Listed {
+            name: name.to_owned(),
+            engine: Engine::parse(engine_full).name,
+            engine_full: engine_full.to_owned(),
+            create_table_query: create.to_owned(),
+            ..Listed::default()
+        };
+        Object { listed, ..Object::default() }
+    }
+
+    #[test]
+    fn nothing_that_works_by_itself_or_points_outside_is_passive() {
+        let all = [Object { readers: vec!["v".to_owned()], ..Object::default() }];
+        let functions = BTreeSet::from(["url", "numbers"].map(str::to_owned));
+        let dictionary = |source: &str| {
+            format!("CREATE DICTIONARY d.v (`source` UInt8) PRIMARY KEY id SOURCE({source}) LAYOUT(FLAT())")
+        };
+        for (engine, create, is_passive) in [
+            ("View", "CREATE VIEW d.v (`url` String) AS SELECT url FROM numbers(1)".to_owned(), true),
+            ("View", "CREATE VIEW d.v (`a` String) AS SELECT a FROM d.t, url('http://x')".to_owned(), false),
+            (
+                "MaterializedView",
+                "CREATE MATERIALIZED VIEW d.v TO d.REFRESH (`a` String) AS SELECT 1".to_owned(),
+                true,
+            ),
+            (
+                "MaterializedView",
+                "CREATE MATERIALIZED VIEW d.v REFRESH EVERY 1 DAY TO d.t (`a` String) AS SELECT 1".to_owned(),
+                false,
+            ),
+            ("Dictionary", dictionary("CLICKHOUSE(TABLE 'host' DB 'd')"), true),
+            ("Dictionary", dictionary("CLICKHOUSE(HOST 'old' TABLE 't')"), false),
+            ("Dictionary", dictionary("CLICKHOUSE(TABLE 't' USER 'u' PASSWORD '[HIDDEN]')"), false),
+            ("Dictionary", dictionary("HTTP(URL 'http://x')"), false),
+            ("Distributed('old', 'd', 't')", String::new(), false),
+        ] {
+            assert_eq!(
+                object("v", engine, &create).kind(&all, &functions) == Kind::Passive,
+                is_passive,
+                "{create}"
+            );
+        }
+    }
+
+    #[test]
+    fn another_database_replaces_the_old_one_only_where_it_names_an_object() {
+        let all = [object("t", "MergeTree", ""), object("v", "View", "")];
+        let moved = |engine: &str, text: &str| object("v", engine, text).moved(text, "d", "new", &all);
+        assert_eq!(
+            moved("View", "CREATE VIEW d.v AS SELECT d.a, 'd', dictGet('d.t', 'd.com') FROM d.t AS d"),
+            "CREATE VIEW `new`.v AS SELECT d.a, 'd', dictGet('new.t', 'd.com') FROM `new`.t AS d"
+        );
+        assert_eq!(moved("Buffer", "Buffer('d', 't', 1)"), "Buffer('new', 't', 1)");
+        assert_eq!(
+            moved("Dictionary", "CLICKHOUSE(QUERY 'SELECT * FROM d.t')"),
+            "CLICKHOUSE(QUERY 'SELECT * FROM `new`.t')"
+        );
+    }
+}

@@ -1,0 +1,185 @@
+//! The old database. It is only read: by the command over HTTP, and by a new server over the native protocol.
+
+use super::Result;
+use super::end::{End, Named, Objects, reached};
+use super::rules::address::{Address, Host, Ports};
+use super::rules::schema::Scope;
+use crate::diff::Reach;
+use crate::loader::Error::{self, Refused};
+use crate::loader::Session;
+use publication_protocol::sql::quoting::literal;
+use serde::Deserialize;
+use std::collections::{BTreeMap, BTreeSet};
+
+const OLDEST_TESTED: [u32; 2] = [24, 8];
+/// From this version on, only a login with SHOW USERS sees the asynchronous inserts of other users.
+const HIDES_INSERTS: [u32; 3] = [25, 8, 20];
+
+/// How the user has named the source.
+pub(crate) struct Origin {
+    pub session: Session,
+    pub is_secure: bool,
+    pub cluster: Option<String>,
+    pub database: String,
+    pub host: Host,
+}
+
+pub(super) struct Source {
+    pub end: End,
+    pub address: Address,
+    /// It is the new server, whose statements can name the source's login.
+    pub puller: Session,
+    /// These are the settings of a read that both servers know.
+    pub settings: String,
+    version: Vec<u32>,
+}
+
+impl Source {
+    /// Refuses a source that cannot be imported into `new` at all.
+    pub(super) async fn connect(origin: Origin, new: &End) -> Result<Self> {
+        let reach = Reach {
+            cluster: origin.cluster,
+            cluster_option: "--from-clickhouse-cluster",
+            ..Reach::default()
+        };
+        let end = End::connect(origin.session, reach, &origin.database, "--from-url").await?;
+        check_beside(&end, new)?;
+        if !end.has_database().await? {
+            return Err(Refused(format!(
+                "the source has no database {} on some server, or your login has no grant on it. If it has another name there, pass --from-database",
+                end.database
+            )));
+        }
+        let ports =
+            Ports { plain: port(&end, "tcp_port").await?, secure: port(&end, "tcp_port_secure").await? };
+        let known = BTreeSet::from_iter(new.own.settings.split(", "));
+        let version = end.names("SELECT version() AS name").await?.pop_first().unwrap_or_default();
+        let source = Self {
+            address: origin.host.address(ports, origin.is_secure).map_err(Refused)?,
+            puller: new.session().with_login_of(end.session()),
+            settings: Vec::from_iter(end.own.settings.split(", ").filter(|it| known.contains(it))).join(", "),
+            version: version.split('.').filter_map(|it| it.parse().ok()).collect(),
+            end,
+        };
+        source.check_address().await?;
+        source.check_sees_inserts().await?;
+        Ok(source)
+    }
+
+    /// Gives a table of the source for a statement of [`Self::puller`].
+    pub(super) fn remote(&self, database: &str, table: &str) -> String {
+        self.address.table(database, table, "{user:String}")
+    }
+
+    pub(super) fn warning(&self) -> Option<String> {
+        (self.version[..] < OLDEST_TESTED[..])
+            .then(|| "the source is older than ClickHouse 24.8, and was never tested. Each partition is compared all the same".to_owned())
+    }
+
+    async fn check_address(&self) -> Result<()> {
+        let address = &self.address.text;
+        let advice = "Pass --from-address with the native port of the server of --from-url, as the new servers reach it";
+        let servers = reached(&self.puller, &self.remote("system", "one"), &self.settings).await;
+        if let Err(error) = &servers {
+            // If both servers answer the command itself, a repeat will not help.
+            self.end.has_database().await?;
+            self.puller.execute("SELECT 1", &[]).await?;
+            let cause = Vec::from_iter(
+                error.to_string().lines().filter(|it| !it.is_empty()).take(2).map(str::to_owned),
+            )
+            .join(" ");
+            return Err(Refused(format!("the new server cannot read from {address}: {cause}\n{advice}")));
+        }
+        if servers? == BTreeSet::from([self.end.server().id.to_string()]) {
+            return Ok(());
+        }
+        Err(Refused(format!("{address} does not always lead to the same server as --from-url. {advice}")))
+    }
+
+    async fn check_sees_inserts(&self) -> Result<()> {
+        if self.version[..] < HIDES_INSERTS[..] {
+            return Ok(());
+        }
+        let answer =
+            self.end.session().rows::<BTreeMap<String, u8>>("CHECK GRANT SHOW USERS ON *.*", &[]).await?;
+        if answer.iter().flat_map(BTreeMap::values).any(|it| *it == 1) {
+            return Ok(());
+        }
+        Err(Refused("your login on the source does not see the asynchronous inserts of other users. Grant it SHOW USERS ON *.*".to_owned()))
+    }
+
+    /// Gives a refusal for each table that has rows which the server of the URL does not get.
+    pub(super) async fn separate_copies(&self, objects: &Objects, scope: &Scope) -> Result<Vec<String>> {
+        #[derive(Deserialize)]
+        struct Replica {
+            table: String,
+            keeper_path: String,
+            active_replicas: usize,
+        }
+        let select = format!(
+            "SELECT table, zookeeper_path AS keeper_path, active_replicas FROM system.replicas WHERE database = {}",
+            literal(&self.end.database)
+        );
+        let replicas = self.end.all.ask::<Replica>(&select).await?;
+        let of = |server: u64, table: &str| replicas.get(&server)?.iter().find(|it| it.table == table);
+        let (own, mut refusals) = (self.end.server().id, Vec::new());
+        for (server, others) in &objects.others {
+            let has_rows =
+                others.iter().filter(|it| it.is_merge_tree() && it.stored_rows > 0 && scope.includes(it));
+            for name in has_rows.map(|it| &it.name) {
+                if of(own, name)
+                    .zip(of(*server, name))
+                    .is_none_or(|(own, other)| own.keeper_path != other.keeper_path)
+                {
+                    refusals.push(format!(
+                        "{name} has a separate copy with rows on {}, which would be left behind. Insert the rows that the server of \
+                         --from-url lacks there, and empty the other copy. Or pass --skip {name}",
+                        self.end.address_of(*server)
+                    ));
+                }
+            }
+        }
+        let unseen = objects.own.iter().filter(|it| scope.includes(it)).filter_map(|it| of(own, &it.name));
+        if let Some(Replica { table, active_replicas, .. }) =
+            unseen.into_iter().find(|it| it.active_replicas > replicas.len())
+        {
+            refusals.push(format!(
+                "{table} has {active_replicas} replicas, but the source's cluster has {} servers, so some writers cannot be seen. \
+                 Pass --from-clickhouse-cluster with a cluster of all replicas",
+                replicas.len()
+            ));
+        }
+        Ok(refusals)
+    }
+}
+
+fn check_beside(source: &End, new: &End) -> Result<()> {
+    if source.all.servers.iter().any(|it| it.shard > 1) {
+        return Err(Refused(
+            "the source has several shards, and an import takes one. Gather the rows in a database of one shard first, and name a cluster \
+             of only its replicas with --from-clickhouse-cluster".to_owned(),
+        ));
+    }
+    if source.database == new.database && new.all.servers.iter().any(|it| it.id == source.server().id) {
+        return Err(Refused(
+            "--from-url leads to the new cluster itself. Give it the URL of the old one".to_owned(),
+        ));
+    }
+    let zone = |name: &str| name.trim_start_matches("Etc/").to_owned();
+    let old = &source.server().zone;
+    new.all.servers.iter().find(|it| zone(&it.zone) != zone(old)).map_or(Ok(()), |other| {
+        Err(Refused(format!(
+            "the source has the time zone {old}, and {} has {}, so days, partitions and TTLs would differ. Set `timezone` to {old} on the new servers",
+            other.address, other.zone
+        )))
+    })
+}
+
+/// The server refuses to name a port that it does not have.
+async fn port(end: &End, setting: &str) -> Result<Option<u16>> {
+    match end.ask::<Named>(&format!("SELECT toString(getServerPort('{setting}')) AS name")).await {
+        Ok(rows) => Ok(rows.first().and_then(|it| it.name.parse().ok())),
+        Err(Error::Refused(_)) => Ok(None),
+        Err(error) => Err(error),
+    }
+}

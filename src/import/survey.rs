@@ -1,0 +1,224 @@
+//! Finds, without changing anything, what an import would do and whatever would make it fail.
+
+use super::end::Objects;
+use super::report::{Report, State};
+use super::rules::fit::{Column, differences};
+use super::rules::names;
+use super::rules::object::Object;
+use super::rules::schema::{Creation, Schema};
+use super::rules::writers::{how_to_stop, inlets};
+use super::table::{Mode, Table};
+use super::{Import, Result, each, quiet};
+use crate::diff::Readable;
+use crate::loader::Error::Refused;
+use crate::presentation::text::size;
+use publication_protocol::rebuild::redesign::deduplication::PLAIN_WINDOW;
+use publication_protocol::sql::lexer::has_name;
+use publication_protocol::types::identity::Names;
+use serde::Deserialize;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The merges of the new parts need room too.
+const ROOM_FACTOR: f64 = 1.2;
+
+impl Import<'_> {
+    /// Gives the report an error for each refusal. `published` are the digests of the sources from which tables were published.
+    pub(crate) async fn survey(&mut self, published: &BTreeSet<String>, report: &mut Report) -> Result<()> {
+        let (source, new) = (&self.shared.source, &self.shared.destination.end);
+        if self.scope.table.is_none() {
+            source.end.site.check_sees_all_of(&source.end.database).await?;
+        }
+        let (old, present) = (source.end.objects().await?, new.objects().await?);
+        let plan = self.schema(&old, &present).await?.plan(&self.scope);
+        report.errors.extend(plan.refusals);
+        report.errors.extend(source.separate_copies(&old, &self.scope).await?);
+        report.warnings.extend(source.warning().into_iter().chain(plan.warnings));
+        report.by_hand = plan.by_hand;
+        let columns = [source.end.columns().await?, new.columns().await?];
+        for object in plan.copied {
+            present.check_is_even(&new.database, &object.name)?;
+            let [own, other] =
+                columns.each_ref().map(|all| Vec::from_iter(all.iter().filter(|it| it.table == object.name)));
+            match self.misfit((&object, &own), present.get(&object.name).map(|it| (it, &other[..]))) {
+                Some(why) => report.errors.push(why),
+                None => {
+                    let has_rows =
+                        present.everywhere().any(|it| it.name == object.name && it.stored_rows > 0);
+                    let copy = if has_rows { object.name.clone() } else { names::working(&object.name) };
+                    self.tables.push(Table::new(
+                        object,
+                        own.iter().map(|it| it.name.clone()).collect(),
+                        copy,
+                    ));
+                }
+            }
+        }
+        // This also shows whether the login may see what `--finish` has to wait for.
+        quiet::pending(&source.end, &self.names())
+            .await
+            .map_err(|error| error.within("cannot see the source's writers"))?;
+        let writers =
+            inlets(&old.own, &source.end.database, &self.names()).into_iter().filter_map(how_to_stop);
+        report.warnings.extend(writers.map(|it| format!("{it} when you stop the writers")));
+        report.errors.extend(self.unreadable(&present).await?);
+        if report.errors.is_empty() {
+            report.errors.extend(self.occupied(published).await?);
+        }
+        report.errors.extend(self.lack_of_room(&present, &plan.creations).await?);
+        let left = present.own.iter().filter_map(|it| names::of_working(&it.name));
+        let left = left.filter(|name| {
+            self.scope.table.is_none() && self.tables.iter().all(|it| it.name() != name || it.is_live())
+        });
+        report.warnings.extend(left.filter(|_| report.errors.is_empty()).map(|name| {
+            format!(
+                "{} is left from an earlier run. `import {}.{name} --cancel` drops it",
+                names::working(name),
+                new.database
+            )
+        }));
+        (self.surveyed, self.creations) = (old.own, plan.creations);
+        Ok(())
+    }
+
+    async fn schema<'s>(&'s self, old: &'s Objects, present: &'s Objects) -> Result<Schema<'s>> {
+        let (source, destination) = (&self.shared.source, self.shared.destination);
+        let window = format!(
+            "SELECT value AS name FROM (SELECT value FROM system.merge_tree_settings WHERE name = '{PLAIN_WINDOW}')"
+        );
+        Ok(Schema {
+            objects: &old.own,
+            table_functions: source.end.names("SELECT name FROM system.table_functions").await?,
+            usual_window: source.end.names(&window).await?.pop_first().unwrap_or_else(|| "0".to_owned()),
+            old_database: &source.end.database,
+            database: &destination.end.database,
+            present: present.everywhere().map(|it| it.name.as_str()).collect(),
+            on_cluster: destination.servers.on_cluster(),
+            replicates: destination.servers.replicates_new_tables(destination.end.session()).await,
+            in_replicated_database: destination.servers.in_replicated_database,
+            address: &source.address,
+            user: source.end.session().user(),
+        })
+    }
+
+    fn misfit(
+        &self,
+        source: (&Object, &[&Column]),
+        present: Option<(&Object, &[&Column])>,
+    ) -> Option<String> {
+        let (name, database) = (&source.0.name, &self.shared.destination.end.database);
+        if let Err(why) = Names::new("any", database, name, &names::candidate(name, &source.0.uuid, 0)) {
+            return Some(format!(
+                "{name} cannot be published ({why}). Rename it on the source, or pass --skip {name}"
+            ));
+        }
+        let lines = differences(source, present?);
+        (!lines.is_empty()).then(|| {
+            format!(
+                "{database}.{name} is defined otherwise (+) than on the source (-):\n  {}\n\
+                 Give it the source's definition, or drop it if it is empty. After the import, `rebuild` can change it. \
+                 The same ALTER of {} keeps what was copied",
+                lines.join("\n  "),
+                names::working(name)
+            )
+        })
+    }
+
+    /// Gives a refusal for each table whose rows the login may not all see, or whose new table is not one on all replicas.
+    async fn unreadable(&mut self, present: &Objects) -> Result<Vec<String>> {
+        let (source, destination, is_preview) =
+            (&self.shared.source.end, self.shared.destination, self.is_preview);
+        let checked = each(&mut self.tables, async |table| {
+            let checked = async {
+                let readable = Readable::open(&source.site, &source.name(table.name())).await?;
+                if is_preview {
+                    table.report.expired_rows = readable.expired_rows().await?;
+                }
+                if present.get(table.name()).is_some() {
+                    table.target = Some(destination.target(table.name()).await?);
+                }
+                Ok(())
+            };
+            match checked.await {
+                Err(Refused(why)) => Ok(Some(why)),
+                checked => checked.map(|()| None),
+            }
+        });
+        Ok(checked.await?.into_iter().flatten().collect())
+    }
+
+    /// Compares the new tables that have rows. One that differs is refused, unless the user lets it be replaced.
+    async fn occupied(&mut self, published: &BTreeSet<String>) -> Result<Vec<String>> {
+        let new = &self.shared.destination.end;
+        new.fetched(&new.own, self.tables.iter().map(|it| &it.copy), std::time::Duration::MAX).await?;
+        let mode = |table: &Table| match published.contains(&table.source_digest()) {
+            _ if !table.is_live() => None,
+            true => Some(Mode::CheckPublished),
+            false => Some(Mode::Check),
+        };
+        let differing = self.pass(mode).await?;
+        let mut refusals = Vec::new();
+        for table in self.tables.iter_mut().filter(|it| it.is_live()) {
+            let name = table.name().clone();
+            if !differing.contains(&name) {
+                table.report.state = State::AlreadyThere;
+            } else if self.scope.replaced.contains(&name) {
+                table.move_to(names::working(&name));
+            } else {
+                refusals.push(format!(
+                    "{}.{name} has rows, and they are not those of the source. Keep them with --skip {name}, as for a ledger of migrations. \
+                     Or pass --replace {name}, which retains the old table",
+                    new.database
+                ));
+            }
+        }
+        Ok(refusals)
+    }
+
+    async fn lack_of_room(&self, present: &Objects, creations: &[Creation]) -> Result<Vec<String>> {
+        #[derive(Deserialize)]
+        struct Policy {
+            name: String,
+            free_bytes: f64,
+        }
+        let select = "SELECT policy_name AS name, sum(toFloat64(unreserved_space)) AS free_bytes \
+             FROM (SELECT DISTINCT policy_name, arrayJoin(disks) AS disk FROM system.storage_policies) AS policies \
+             JOIN (SELECT name AS disk, unreserved_space FROM system.disks) AS disks USING (disk) GROUP BY policy_name";
+        let new = &self.shared.destination.end;
+        let servers = new
+            .all
+            .ask::<Policy>(select)
+            .await
+            .map_err(|error| error.within("cannot read the new servers' disks"))?;
+        let (mut needed, mut refusals) = (BTreeMap::<&str, u64>::new(), BTreeSet::new());
+        for Table { source, copy, .. } in self.tables.iter().filter(|it| !it.is_live()) {
+            let names_policy = ["storage_policy", "disk"].iter().any(|it| has_name(&source.engine_full, it));
+            let policy = present
+                .get(&source.name)
+                .or(names_policy.then_some(source))
+                .map_or("default", |it| &it.storage_policy);
+            let is_created = creations.iter().any(|it| it.name() == source.name);
+            if is_created && servers.values().any(|all| all.iter().all(|it| it.name != policy)) {
+                let name = &source.name;
+                refusals.insert(format!(
+                    "{name} has the storage policy or disk {policy}, which the new servers lack. Create the table there yourself, with one that they have"
+                ));
+            }
+            *needed.entry(policy).or_default() +=
+                source.stored_bytes.saturating_sub(present.get(copy).map_or(0, |it| it.stored_bytes));
+        }
+        for (server, Policy { name, free_bytes }) in
+            servers.iter().flat_map(|(id, all)| all.iter().map(move |it| (*id, it)))
+        {
+            let bytes = needed.get(name.as_str()).map_or(0.0, |it| *it as f64 * ROOM_FACTOR);
+            if bytes > *free_bytes {
+                refusals.insert(format!(
+                    "the import needs {} on the disks of the storage policy {name}, but {} has {} free. Enlarge them, or leave tables out with --skip",
+                    size(bytes as i64),
+                    new.address_of(server),
+                    size(*free_bytes as i64)
+                ));
+            }
+        }
+        Ok(refusals.into_iter().collect())
+    }
+}
