@@ -34,7 +34,7 @@ impl Destination {
                 servers.cluster
             )));
         }
-        if !end.has_database().await? {
+        if !end.has_database(&end.all).await? {
             return Err(Refused(format!(
                 "the new cluster has no database {database} on some server, or your login has no grant on it. Run CREATE DATABASE IF NOT EXISTS {}{}",
                 identifier(database),

@@ -89,9 +89,9 @@ impl End {
         format!("database = {} AND table IN (''{names})", literal(&self.database))
     }
 
-    pub(super) async fn has_database(&self) -> Result<bool> {
+    pub(super) async fn has_database(&self, servers: &Cluster) -> Result<bool> {
         let select = format!("SELECT name FROM system.databases WHERE name = {}", literal(&self.database));
-        Ok(self.all.ask::<Named>(&select).await?.values().all(|rows| !rows.is_empty()))
+        Ok(servers.ask::<Named>(&select).await?.values().all(|rows| !rows.is_empty()))
     }
 
     /// Gives what the database has on each server.

@@ -44,9 +44,9 @@ impl Source {
         };
         let end = End::connect(origin.session, reach, &origin.database, "--from-url").await?;
         check_beside(&end, new)?;
-        if !end.has_database().await? {
+        if !end.has_database(&end.own).await? {
             return Err(Refused(format!(
-                "the source has no database {} on some server, or your login has no grant on it. If it has another name there, pass --from-database",
+                "the source has no database {}, or your login has no grant on it. If it has another name there, pass --from-database",
                 end.database
             )));
         }
@@ -82,7 +82,7 @@ impl Source {
         let servers = reached(&self.puller, &self.remote("system", "one"), &self.settings).await;
         if let Err(error) = &servers {
             // If both servers answer the command itself, a repeat will not help.
-            self.end.has_database().await?;
+            self.end.has_database(&self.end.own).await?;
             self.puller.execute("SELECT 1", &[]).await?;
             let cause = Vec::from_iter(
                 error.to_string().lines().filter(|it| !it.is_empty()).take(2).map(str::to_owned),

@@ -17,6 +17,7 @@ use publication_protocol::sql::lexer::has_name;
 use publication_protocol::types::identity::Names;
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 /// The merges of the new parts need room too.
 const ROOM_FACTOR: f64 = 1.2;
@@ -61,9 +62,7 @@ impl Import<'_> {
             inlets(&old.own, &source.end.database, &self.names()).into_iter().filter_map(how_to_stop);
         report.warnings.extend(writers.map(|it| format!("{it} when you stop the writers")));
         report.errors.extend(self.unreadable(&present).await?);
-        if report.errors.is_empty() {
-            report.errors.extend(self.occupied(published).await?);
-        }
+        report.errors.extend(self.occupied(published).await?);
         report.errors.extend(self.lack_of_room(&present, &plan.creations).await?);
         let left = present.own.iter().filter_map(|it| names::of_working(&it.name));
         let left = left.filter(|name| {
@@ -139,17 +138,19 @@ impl Import<'_> {
                 Ok(())
             };
             match checked.await {
-                Err(Refused(why)) => Ok(Some(why)),
+                Err(Refused(why)) => Ok(Some((table.name().clone(), why))),
                 checked => checked.map(|()| None),
             }
         });
-        Ok(checked.await?.into_iter().flatten().collect())
+        let refusals = BTreeMap::from_iter(checked.await?.into_iter().flatten());
+        self.tables.retain(|it| !refusals.contains_key(it.name()));
+        Ok(refusals.into_values().collect())
     }
 
     /// Compares the new tables that have rows. One that differs is refused, unless the user lets it be replaced.
     async fn occupied(&mut self, published: &BTreeSet<String>) -> Result<Vec<String>> {
         let new = &self.shared.destination.end;
-        new.fetched(&new.own, self.tables.iter().map(|it| &it.copy), std::time::Duration::MAX).await?;
+        new.fetched(&new.own, self.tables.iter().map(|it| &it.copy), Duration::MAX).await?;
         let mode = |table: &Table| match published.contains(&table.source_digest()) {
             _ if !table.is_live() => None,
             true => Some(Mode::CheckPublished),

@@ -145,6 +145,7 @@ impl Schema<'_> {
                 }
             }
         }
+        plan.copied.sort_by(|a, b| a.name.cmp(&b.name));
         plan
     }
 
