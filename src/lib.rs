@@ -6,6 +6,7 @@ pub mod api;
 #[allow(dead_code, unreachable_pub)]
 #[path = "../protocol/tests/support/build.rs"]
 mod build;
+mod certify;
 pub mod cli;
 pub mod clickhouse;
 mod cluster_access;

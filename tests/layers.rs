@@ -148,6 +148,7 @@ fn operator_folders_import_only_earlier_ones() {
         "loader",
         "diff",
         "import",
+        "certify",
         "cli",
     ];
     assert_order("src", "crate::", &order);
@@ -164,6 +165,12 @@ fn files_of_import_import_only_earlier_ones() {
     let order = "rules end turn report destination source progress quiet table survey";
     let own = "Result each Import";
     assert_order("src/import", "crate::import::", &Vec::from_iter(own.split(' ').chain(order.split(' '))));
+}
+
+#[test]
+fn files_of_certify_import_only_earlier_ones() {
+    let order = "rules servers objects lock environment trial cleanup features";
+    assert_order("src/certify", "crate::certify::", &Vec::from_iter(order.split(' ')));
 }
 
 #[test]
@@ -223,7 +230,7 @@ fn files_of_the_command_line_import_only_earlier_ones() {
     let helpers = "failure called help printed colour output exit confirm text proxy access target named clusters installer \
                    offenders password grant_statement request_grants workload rules words remote_plan display submit completion_args";
     let commands = "run explain plan inspect adjudicate repair receipt grants doctor init placement publish diff import history rebuild \
-                    approve status tables prune";
+                    approve status tables prune certify";
     // `completion` reads the other commands from the parser.
     let order = [helpers, commands, "parser completion"].join(" ");
     assert_order("src/cli", "crate::cli::", &Vec::from_iter(order.split(' ')));

@@ -51,6 +51,9 @@ pub const ORPHAN_ANNOTATION: &str = "clickhouse.dpone.dev/orphan";
 /// Annotation on a `PublicationCluster`: the targets (`database.table`, comma-separated) that the drift watch leaves out.
 pub const IGNORE_DRIFT_ANNOTATION: &str = "clickhouse.dpone.dev/ignore-drift";
 
+/// The names of the scratch tables of `certify` begin with this. The drift watch leaves them out.
+pub(crate) const CERTIFY_PREFIX: &str = "publication_certify_";
+
 /// Annotation on a `ClusterPublication`: the digest of the target's structure when `publish` copied it.
 pub(crate) const COPIED_FROM_ANNOTATION: &str = "clickhouse.dpone.dev/copied-from";
 

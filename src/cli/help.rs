@@ -16,6 +16,7 @@ pub(super) const FOR_AUTHORS: &[&str] = &[
     "status",
     "plan",
     "prune",
+    "certify",
 ];
 const GROUPS: [(&str, &[&str]); 5] = [
     ("Commands for anyone with a ClickHouse login", &["diff"]),

@@ -1,6 +1,6 @@
 //! This folder is the command line. `parser` lists the commands, and this file runs the one that was typed.
 //!
-//! The commands are `adjudicate`, `approve`, `completion`, `diff`, `doctor`, `explain`, `grants`, `history` (with rollback), `import`, `init`,
+//! The commands are `adjudicate`, `approve`, `certify`, `completion`, `diff`, `doctor`, `explain`, `grants`, `history` (with rollback), `import`, `init`,
 //! `inspect`, `placement` (reclaim), `plan`, `prune`, `publish`, `rebuild` (with backfill, rebalance and replicate), `receipt`, `repair`,
 //! `run`, `status` and `tables`.
 //!
@@ -12,6 +12,7 @@ pub mod access;
 pub mod adjudicate;
 mod approve;
 pub mod called;
+mod certify;
 mod clusters;
 pub mod colour;
 pub mod completion;
@@ -126,6 +127,7 @@ pub fn main(cli: Cli) -> ExitCode {
         Command::Inspect(args) => return inspect::main(&args),
         Command::Init(args) => return init::main(&args),
         Command::Doctor(args) => return doctor::main(&args),
+        Command::Certify(args) => return certify::main(&args),
         Command::Grants(args) => return grants::main(&args),
         Command::Repair(args) => return repair::main(&args),
         Command::Adjudicate(args) => return adjudicate::main(&args),

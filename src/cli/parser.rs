@@ -4,8 +4,8 @@ use super::access::Access;
 use super::called::Called;
 use super::rebuild::tasks::Task;
 use super::{
-    adjudicate, approve, completion_args, diff, doctor, explain, grants, help, history, import, init,
-    inspect, placement, plan, prune, publish, rebuild, receipt, repair, run, status, submit, tables,
+    adjudicate, approve, certify, completion_args, diff, doctor, explain, grants, help, history, import,
+    init, inspect, placement, plan, prune, publish, rebuild, receipt, repair, run, status, submit, tables,
 };
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use std::ffi::OsString;
@@ -92,6 +92,9 @@ pub(super) enum Command {
     /// Run the operator's checks on a PublicationCluster. Read-only without --self-test.
     #[command(after_help = "Exit code: 0 healthy, 1 blocked, 2 waiting, 3 could not tell.")]
     Doctor(doctor::Args),
+    /// Try every feature on small scratch tables in a database, and check the rows on every replica.
+    #[command(after_help = certify::EXIT_CODES)]
+    Certify(Box<certify::Args>),
     /// Print the GRANT statements that the operator's ClickHouse user needs. Does not connect to ClickHouse.
     #[command(after_help = "Exit code: 0 printed, 3 could not tell.")]
     Grants(grants::Args),

@@ -11,6 +11,7 @@ mod shapes;
 mod stage;
 
 mod admission;
+mod certify;
 mod checks;
 mod clusters;
 mod commands;
@@ -40,6 +41,7 @@ use std::sync::Arc;
 /// Each folder is an area.
 const AREAS: &[(&str, &[&[Case]])] = &[
     ("admission", admission::AREA),
+    ("certify", certify::AREA),
     ("checks", checks::AREA),
     ("clusters", clusters::AREA),
     ("commands", commands::AREA),

@@ -12,6 +12,9 @@ use publication_protocol::sql::quoting::identifier;
 
 const WIDTH: usize = 110;
 
+pub(super) const CERTIFY: &str =
+    "Once the cluster is ready, `certify DATABASE` tries every feature on it (docs/guides/certify.md).";
+
 /// The PublicationCluster, after the steps that come before it.
 pub(super) fn manifest(setup: &Setup<'_>) -> String {
     let Setup { args, cluster, .. } = setup;
@@ -24,6 +27,7 @@ pub(super) fn manifest(setup: &Setup<'_>) -> String {
     steps.extend(setup.keeper_map.iter().map(|how| {
         format!("3. Only if the cluster then reports that keeper_map_path_prefix is missing, which no query can tell before. {how}")
     }));
+    steps.push(CERTIFY.to_owned());
     let mut lines = vec![
         "apiVersion: clickhouse.dpone.dev/v1alpha1".to_owned(),
         "kind: PublicationCluster".to_owned(),

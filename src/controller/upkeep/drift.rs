@@ -1,7 +1,7 @@
 //! every `driftCheckSeconds`, compares the published targets with their records.
 
 use super::manages;
-use crate::api::{ExtendedCluster, IGNORE_DRIFT_ANNOTATION, Word};
+use crate::api::{CERTIFY_PREFIX, ExtendedCluster, IGNORE_DRIFT_ANNOTATION, Word};
 use crate::clickhouse::{Connection, records};
 use crate::cluster_access::credentials::connect;
 use crate::controller::agenda::Says;
@@ -119,7 +119,8 @@ impl Watch {
 fn is_ignored(cluster: &ExtendedCluster, published: &Published) -> bool {
     let name = format!("{}.{}", published.database, published.target);
     let listed = cluster.annotations().get(IGNORE_DRIFT_ANNOTATION);
-    listed.is_some_and(|list| list.split(',').any(|ignored| ignored.trim() == name))
+    published.target.starts_with(CERTIFY_PREFIX)
+        || listed.is_some_and(|list| list.split(',').any(|ignored| ignored.trim() == name))
 }
 
 /// The worst difference, with the first replica that has it and the number of the others.

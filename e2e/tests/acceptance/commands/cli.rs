@@ -16,7 +16,7 @@ use tokio::process::Command;
 
 pub const CASES: &[Case] = &[
     case("plan_admissible_and_what_then_runs", 2, |s| Box::pin(admissible(s))),
-    case("plan_absent_target", 2, |s| Box::pin(absent_target(s))).by_default(),
+    case("plan_absent_target", 2, |s| Box::pin(absent_target(s))),
     case("plan_candidate_missing_on_a_member", 2, |s| Box::pin(candidate_missing(s))),
     case("plan_dependents_beside_a_wrong_count", 2, |s| Box::pin(dependents(s))),
     case("plan_candidate_unhealthy", 2, |s| Box::pin(candidate_unhealthy(s))),

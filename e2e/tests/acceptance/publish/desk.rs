@@ -20,7 +20,7 @@ pub const ENDLESS: &str = "SELECT number AS id, toString(sleepEachRow(0.2)) AS v
 pub struct Desk {
     pub space: String,
     pub target: String,
-    kubeconfig: String,
+    pub kubeconfig: String,
 }
 
 pub fn rows(count: u64) -> String {

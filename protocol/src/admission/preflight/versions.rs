@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 const TESTED: [(u32, u32); 2] = [(24, 8), (26, 11)];
 
 const NEWER: &str =
-    "Run `doctor --self-test`. If it passes, add the version to accept.untestedVersions to end this warning.";
+    "Run `certify DATABASE`. If it passes, add the version to accept.untestedVersions to end this warning.";
 
 pub(crate) fn line(version: &str) -> Option<(u32, u32)> {
     let mut parts = version.split('.').map(str::parse::<u32>);

@@ -112,7 +112,7 @@ async fn examine(setup: &Setup<'_>, home: &Home) -> Result<u8, Failure> {
         )?;
     }
     if is_ready {
-        put(&format!("\n{cluster} is Ready.\n"))?;
+        put(&format!("\n{}\n{cluster} is Ready.\n", render::CERTIFY))?;
         return Ok(code);
     }
     eprintln!(
