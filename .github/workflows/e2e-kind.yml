@@ -1,4 +1,5 @@
-# The tests in pods, on the official images of ClickHouse and Keeper, which no other run uses. The workflow has not yet been run on GitHub.
+# The tests in pods and `certify`, on the official images of ClickHouse and Keeper, which no other run uses.
+# The workflow has not yet been run on GitHub.
 name: e2e-kind
 on:
   push:
@@ -38,4 +39,5 @@ jobs:
           name: acceptance-report-kind-${{ matrix.clickhouse }}
           path: |
             target/acceptance-report-kind.json
+            target/certify-report.json
             target/kind/logs

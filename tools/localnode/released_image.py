@@ -14,9 +14,13 @@ def released(root: Path) -> tuple[str, dict[str, object]]:
     program = os.environ.get("RELEASED_OPERATOR_BIN")
     if not program:
         raise Refused("no release is named: run 'tools/released-operator COMMIT tools/image released FILE'")
+    copy_with_libraries(program, root)
+    return "publication-operator:released", {"User": "65532:65532", "Entrypoint": ["/publication-operator"], "Env": ["MALLOC_ARENA_MAX=1"]}
+
+
+def copy_with_libraries(program: str, root: Path) -> None:
     shutil.copy(program, root / "publication-operator")
     for library in re.findall(r"(/\S+) \(0x", subprocess.check_output(["ldd", program], text=True)):
         copy = root / library.lstrip("/")
         copy.parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(library, copy)
-    return "publication-operator:released", {"User": "65532:65532", "Entrypoint": ["/publication-operator"], "Env": ["MALLOC_ARENA_MAX=1"]}

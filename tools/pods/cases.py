@@ -6,6 +6,7 @@ from datetime import datetime
 from zoneinfo import ZoneInfo
 
 from beds import NEWER_FIELD, OPERATOR, SPACE, Bed
+from certified import certified
 from first_rebuild import first_rebuild
 from holds import Hold
 from installation import installed_by_make
@@ -300,4 +301,4 @@ def uninstalled(bed):
 # In this order; the last one ends the operator.
 CASES = (first_screen, rights, published, commands_in_pod, compare_and_swap, token_found, member_moved, leader_killed, drained,
          leader_drained, worker_stopped, upgraded, password_changed, namespace_deleted, scheduled, first_rebuild, release_replaced,
-         installed_by_make, uninstalled)
+         certified, installed_by_make, uninstalled)

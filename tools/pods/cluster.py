@@ -100,9 +100,10 @@ class Cluster:
             raise RuntimeError("\n".join(obstacles))
         say(f"using the {self.images} images")
         build("tools/setup", *(self.local_setup if self.is_local else ("kind",)))
-        say("compiling the operator, which takes about 15 minutes on two cores the first time")
-        # Nodes that idle would slow the compiler down.
-        build("tools/static")
+        if "PUBLICATION_OPERATOR_BIN" not in os.environ:
+            say("compiling the operator, which takes about 15 minutes on two cores the first time")
+            # Nodes that idle would slow the compiler down.
+            build("tools/static")
         shutil.rmtree(LOGS, ignore_errors=True)
         STATE.mkdir(parents=True, exist_ok=True)
         self.ours = True
@@ -148,6 +149,10 @@ class Cluster:
         archive = ROOT / "target/images/operator.tar"
         run("tools/image", "operator", archive)
         self.load(archive)
+        if program := os.environ.get("PUBLICATION_OPERATOR_BIN"):
+            # The cases run the command from where tools/static puts it.
+            (ROOT / "target/image").mkdir(exist_ok=True)
+            shutil.copy(program, ROOT / "target/image/publication-operator")
 
     def on_node(self, node: str, *command: str) -> str:
         return self.docker("exec", node, *command)
