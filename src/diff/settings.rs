@@ -47,6 +47,9 @@ const OFF: &[&str] = &[
     "group_by_use_nulls",
     "join_use_nulls",
     "enable_named_columns_in_function_tuple",
+    // These decide the text of a definition.
+    "format_display_secrets_in_show_and_select",
+    "show_table_uuid_in_table_create_query_if_not_nil",
     // These decide the text of a value.
     "output_format_decimal_trailing_zeros",
     "output_format_json_quote_64bit_floats",

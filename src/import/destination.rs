@@ -3,7 +3,7 @@
 use super::end::{End, Objects};
 use super::report::{Report, State, TableReport};
 use super::rules::names;
-use super::rules::schema::{ByHand, Creation};
+use super::rules::schema::Creation;
 use super::turn::{Turn, kill};
 use super::{Result, each};
 use crate::diff::Reach;
@@ -62,7 +62,11 @@ impl Destination {
     /// Makes working tables of an import's candidates again, apart from those that a publication may still take.
     pub(crate) async fn take_back_candidates(&self, submitted: &BTreeSet<String>) -> Result<()> {
         let objects = self.end.objects().await?;
-        let free = objects.everywhere().filter(|it| !submitted.contains(&it.name));
+        // A replica that has swapped has its old table under that name.
+        let is_swapped = |name: &str| {
+            objects.everywhere().any(|it| it.name == name && names::of_candidate(name, &it.uuid).is_none())
+        };
+        let free = objects.everywhere().filter(|it| !submitted.contains(&it.name) && !is_swapped(&it.name));
         let free = BTreeSet::from_iter(
             free.filter_map(|it| Some((&it.name, names::of_candidate(&it.name, &it.uuid)?))),
         );
@@ -94,42 +98,44 @@ impl Destination {
         Target::read(self.end.session(), Some(&self.servers.cluster), &self.end.database, table).await
     }
 
-    /// A view that the server refuses is left to the user, because it may need a user or a database that only the source has.
-    pub(super) async fn create(&self, creation: &Creation, report: &mut Report) -> Result<()> {
-        match creation {
+    pub(super) async fn create(&self, creation: &Creation) -> Result<()> {
+        let (created, statement) = match creation {
             Creation::Table { name, definition } => {
-                let candidate = Candidate::new(self.end.session(), &self.servers, &Route::Local, name);
-                candidate.create_as(definition, true).await?;
+                let table = Candidate::new(self.end.session(), &self.servers, &Route::Local, name);
+                let statement = format!(
+                    "CREATE TABLE {}{} {definition}",
+                    self.servers.sibling(name),
+                    self.servers.on_cluster()
+                );
+                (table.create_as(definition, true).await, statement)
             }
-            Creation::Other { name, statement } => {
-                if let Some(why) = self.refusal_of(statement).await? {
-                    let reason = format!("the new cluster refused it: {why}");
-                    report.warnings.push(format!("{name} was not created, because {reason}"));
-                    report.by_hand.push(ByHand {
-                        name: name.clone(),
-                        reason,
-                        statements: vec![statement.clone()],
-                    });
-                    return Ok(());
-                }
-            }
-        }
-        report.created.push(creation.name().to_owned());
-        Ok(())
+            Creation::Other { name, statement } => (
+                self.execute_allowing(statement)
+                    .await
+                    .map_err(|error| error.within(&format!("cannot create {name}"))),
+                statement.clone(),
+            ),
+        };
+        created.map_err(|error| match error {
+            Refused(why) => Refused(format!(
+                "{why}\nCreate it yourself and run the command again, or pass --skip {}. The statement was:\n{statement}",
+                creation.name()
+            )),
+            passing => passing,
+        })
     }
 
     /// Runs a CREATE, with whatever settings the server demands for its types.
-    async fn refusal_of(&self, statement: &str) -> Result<Option<String>> {
+    async fn execute_allowing(&self, statement: &str) -> Result<()> {
         let mut allowed = Vec::<String>::new();
         loop {
             let settings = Vec::from_iter(
                 PLAIN_COLUMNS.iter().copied().chain(allowed.iter().map(|it| (it.as_str(), "1"))),
             );
-            let Err(error) = self.end.session().execute(statement, &settings).await else { return Ok(None) };
-            match (setting_to_allow(&error).filter(|name| allowed.iter().all(|it| it != name)), &error) {
-                (Some(name), _) => allowed.push(name.to_owned()),
-                (None, Refused(why)) => return Ok(Some(why.clone())),
-                (None, _) => return Err(error),
+            let Err(error) = self.end.session().execute(statement, &settings).await else { return Ok(()) };
+            match setting_to_allow(&error).filter(|name| allowed.iter().all(|it| it != name)) {
+                Some(name) => allowed.push(name.to_owned()),
+                None => return Err(error),
             }
         }
     }

@@ -122,7 +122,8 @@ impl<'a> Import<'a> {
     pub(crate) async fn create(&mut self, report: &mut Report) -> Result<()> {
         let destination = self.shared.destination;
         for creation in &self.creations {
-            destination.create(creation, report).await?;
+            destination.create(creation).await?;
+            report.created.push(creation.name().to_owned());
         }
         let objects = destination.end.objects().await?;
         let prepare = async |table: &mut Table| {
@@ -169,7 +170,7 @@ impl<'a> Import<'a> {
     pub(crate) async fn copy_the_rest(&mut self, limit: Duration, tell: &dyn Fn(&str)) -> Result<()> {
         quiet::wait(&self.shared.source.end, &self.names(), limit, tell).await?;
         self.shared.is_quiet = true;
-        self.tables.iter_mut().for_each(|it| it.repeated.clear());
+        self.tables.iter_mut().for_each(Table::begin_pause);
         self.catch_up().await?;
         self.replicate().await
     }

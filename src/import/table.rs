@@ -68,7 +68,7 @@ pub(super) struct Table {
     /// These are from the last pass.
     pub marks: Pair<Marks>,
     /// Each partition that had to be copied again has the time that this took.
-    pub repeated: BTreeMap<String, Duration>,
+    repeated: BTreeMap<String, Duration>,
     pub report: TableReport,
 }
 
@@ -118,6 +118,12 @@ impl Table {
     pub(super) fn move_to(&mut self, copy: String) {
         self.copy = copy;
         self.known.clear();
+    }
+
+    /// Only the partitions that change from now on count for the pause.
+    pub(super) fn begin_pause(&mut self) {
+        self.repeated.clear();
+        self.report.seconds = 0.0;
     }
 
     /// Gives the partitions that these marks do not show to be equal still.

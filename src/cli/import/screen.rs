@@ -76,8 +76,9 @@ pub(super) fn report(report: &Report, is_dry_run: bool) -> String {
         Ending::Planned => Some("Dry run: nothing was changed.\n".to_owned()),
         Ending::Copied => Some(format!("{}\nNothing is published yet. Repeat this command at any time, or add --finish.\n", pause(&report.tables))),
         Ending::Finished => Some(format!(
-            "Every table has the source's rows, and the writers can use the new cluster. They were stopped for {}.\n",
-            seconds(Duration::from_secs_f64(report.pause_seconds))
+            "Every table has the source's rows, and the writers can use the new cluster. They were stopped for {}.\n{}",
+            seconds(Duration::from_secs_f64(report.pause_seconds)),
+            changed(&report.tables).map(|it| it + "\n").unwrap_or_default()
         )),
         Ending::Cancelled => Some(format!("Dropped {} working table(s).\n", report.tables.len())),
         Ending::Stopped => None,
@@ -116,19 +117,25 @@ fn tables(tables: &[TableReport]) -> String {
     text
 }
 
-/// Says how long the changed partitions took, and in which tables.
+/// Says how long the writers would have to stop, and for which tables.
 pub(super) fn pause<'a>(tables: impl IntoIterator<Item = &'a TableReport>) -> String {
-    let mut slow = Vec::from_iter(tables.into_iter().filter(|it| it.seconds > 0.0));
-    if slow.is_empty() {
-        return "No partition had to be copied again, so the writers would stop only for the publications."
-            .to_owned();
+    match changed(tables) {
+        Some(changed) => format!("{changed} The writers would stop for about that long, and for the publications."),
+        None => "No partition has changed since it was copied, so the writers would stop only for the publications.".to_owned(),
     }
+}
+
+fn changed<'a>(tables: impl IntoIterator<Item = &'a TableReport>) -> Option<String> {
+    let mut slow = Vec::from_iter(tables.into_iter().filter(|it| it.seconds > 0.0));
     slow.sort_by(|a, b| b.seconds.total_cmp(&a.seconds));
     let shown = |time: f64| seconds(Duration::from_secs_f64(time));
-    let each = slow.iter().take(SLOWEST_MAX).map(|it| format!("{} {}", it.table, shown(it.seconds)));
-    format!(
-        "The changed partitions took {} ({}). The writers would stop for about that long, and for the publications.",
-        shown(slow.iter().map(|it| it.seconds).sum()),
-        Vec::from_iter(each).join(", ")
-    )
+    let each =
+        Vec::from_iter(slow.iter().take(SLOWEST_MAX).map(|it| format!("{} {}", it.table, shown(it.seconds))));
+    (!slow.is_empty()).then(|| {
+        format!(
+            "The changed partitions took {} ({}).",
+            shown(slow.iter().map(|it| it.seconds).sum()),
+            each.join(", ")
+        )
+    })
 }
