@@ -54,9 +54,9 @@ impl Destination {
         self.turn.take(&self.end, tell).await
     }
 
-    /// Ends this run's INSERTs, which would otherwise outlive the command.
+    /// Ends this run's queries, which would otherwise outlive the command.
     pub(crate) async fn stop(&self) {
-        kill(&self.end, &self.turn.of_own_copies()).await;
+        kill(&self.end, &self.turn.of_own()).await;
     }
 
     /// Makes working tables of an import's candidates again, apart from those that a publication may still take.

@@ -206,9 +206,9 @@ impl Objects {
     }
 }
 
-/// Gives the servers that several reads of a table with one row have reached.
+/// Gives the servers that several reads of a table have reached.
 pub(super) async fn reached(session: &Session, table: &str, settings: &str) -> Result<BTreeSet<String>> {
-    let select = format!("SELECT toString({SERVER}) AS name FROM {table} SETTINGS {settings}");
+    let select = format!("SELECT toString({SERVER}) AS name FROM {table} LIMIT 1 SETTINGS {settings}");
     let mut servers = BTreeSet::new();
     for _ in 0..TRIES {
         servers.extend(session.rows::<Named>(&select, &[]).await?.into_iter().map(|it| it.name));

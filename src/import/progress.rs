@@ -51,7 +51,7 @@ impl Progress {
         }
         let select = format!(
             "SELECT Settings['log_comment'] AS table, read_rows FROM system.processes WHERE {}",
-            destination.turn.of_own_copies()
+            destination.turn.of_own()
         );
         let running = destination.end.ask::<Running>(&select).await.unwrap_or_default();
         let mut tables = self.tables.borrow().clone();

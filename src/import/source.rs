@@ -79,7 +79,8 @@ impl Source {
     async fn check_address(&self) -> Result<()> {
         let address = &self.address.text;
         let advice = "Pass --from-address with the native port of the server of --from-url, as the new servers reach it";
-        let servers = reached(&self.puller, &self.remote("system", "one"), &self.settings).await;
+        let servers =
+            reached(&self.puller, &self.remote("system", "merge_tree_settings"), &self.settings).await;
         if let Err(error) = &servers {
             // If both servers answer the command itself, a repeat will not help.
             self.end.has_database(&self.end.own).await?;

@@ -1,23 +1,27 @@
 //! Lets one import at a time work on a database.
 //!
-//! A run shows that it is alive by a query that only sleeps. The server ends that query when the command dies, so nothing has to be
+//! A run shows that it is alive by short queries that only sleep. They stop coming when the command dies, so nothing has to be
 //! released. The ids of a run's queries begin with the database's prefix, and then with the time at which the run began.
 
 use super::Result;
 use super::end::{End, Named, POLL};
 use crate::loader::Error::Refused;
+use futures::stream::{StreamExt, poll_fn};
 use publication_protocol::sql::quoting::literal;
 use publication_protocol::types::canonical::Canonical;
+use std::collections::BTreeSet;
 use std::convert::Infallible;
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, SystemTime};
+use tokio::time::MissedTickBehavior;
 
-/// If the command's machine vanishes, the query ends by itself after 20 s.
+/// It lasts for two beats, so a living run always has one.
 const SLEEP: &str =
-    "SELECT sleepEachRow(0.1) FROM numbers(200) SETTINGS max_block_size = 1, use_query_cache = 0 FORMAT Null";
+    "SELECT sleepEachRow(0.1) FROM numbers(40) SETTINGS max_block_size = 1, use_query_cache = 0 FORMAT Null";
+const BEAT: Duration = Duration::from_secs(2);
 const ALIVE: &str = "alive";
 pub(super) const COPY: &str = "copy";
-/// A run that was killed just now needs a moment to vanish. Of two that start together, the older one waits longer.
-const PATIENCE: Duration = Duration::from_secs(3);
+/// Of two runs that start together, the older one waits this many beats for the other to give way.
+const BEATS_OF_PATIENCE: usize = 4;
 
 pub(super) struct Turn {
     prefix: String,
@@ -38,46 +42,44 @@ impl Turn {
 
     /// Runs until it is dropped.
     pub(super) async fn hold(&self, new: &End) -> Infallible {
-        let session = new.session().clone();
-        loop {
+        let (session, mut beats) = (new.session().clone(), tokio::time::interval(BEAT));
+        beats.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let sleep = async |_| {
             let id = self.query_id(ALIVE);
             let settings = [
                 ("query_id", &*id),
                 ("readonly", "2"),
                 ("cancel_http_readonly_queries_on_client_close", "1"),
             ];
-            if session.download(SLEEP, &settings, |_| Ok(())).await.is_err() {
-                tokio::time::sleep(POLL).await;
-            }
-        }
+            // A server that is away fails the import's own queries too.
+            let _ = session.download(SLEEP, &settings, |_| Ok(())).await;
+        };
+        poll_fn(|context| beats.poll_tick(context).map(Some)).for_each_concurrent(4, sleep).await;
+        std::future::pending().await
     }
 
     /// Refuses if another run is alive. Then it ends the INSERTs that killed runs have left, and waits for them.
     pub(super) async fn take(&self, new: &End, tell: &dyn Fn(&str)) -> Result<()> {
-        let (begun, mut clear_looks, mut has_told) = (Instant::now(), 0, false);
-        // A living run has no query for a moment whenever it sends the next one, so one look is not enough.
-        while clear_looks < 2 {
-            tokio::time::sleep(POLL / 2).await;
-            let others = self.others(new).await?;
-            clear_looks = if others.is_empty() { clear_looks + 1 } else { 0 };
-            match others.iter().filter(|it| it.ends_with(ALIVE)).min() {
-                Some(other) if begun.elapsed() > PATIENCE * if *other < self.own { 1 } else { 3 } => {
-                    return Err(Refused(format!(
-                        "another import into {} is running, with the query id {other}. Wait for it, or end it",
-                        new.database
-                    )));
-                }
-                None if !others.is_empty() => {
-                    if !std::mem::replace(&mut has_told, true) {
-                        tell(&format!(
-                            "Ending the INSERT of an earlier run, with the query id {}.",
-                            others[0]
-                        ));
-                    }
-                    kill(new, &self.of_others()).await;
-                }
-                _ => {}
+        let (first, mut beats, mut has_told) = (self.others(new).await?, BTreeSet::new(), false);
+        let mut others = first.clone();
+        while !others.is_empty() {
+            // The last queries of a killed run can outlive it behind a proxy, so only a new one shows life.
+            beats.extend(others.iter().filter(|it| it.ends_with(ALIVE) && !first.contains(it)).cloned());
+            if let Some(other) = beats.first().filter(|it| **it < self.own || beats.len() > BEATS_OF_PATIENCE)
+            {
+                return Err(Refused(format!(
+                    "another import into {} is running, with the query id {other}. Wait for it, or end it",
+                    new.database
+                )));
             }
+            if others.iter().all(|it| it.ends_with(COPY)) {
+                if !std::mem::replace(&mut has_told, true) {
+                    tell(&format!("Ending the INSERT of an earlier run, with the query id {}.", others[0]));
+                }
+                kill(new, &format!("{} AND endsWith(query_id, '{COPY}')", self.of_others())).await;
+            }
+            tokio::time::sleep(POLL).await;
+            others = self.others(new).await?;
         }
         Ok(())
     }
@@ -88,9 +90,9 @@ impl Turn {
         Ok(new.all.ask::<Named>(&select).await?.into_values().flatten().map(|it| it.name).collect())
     }
 
-    /// Gives the condition for this run's INSERTs in `system.processes`.
-    pub(super) fn of_own_copies(&self) -> String {
-        format!("startsWith(query_id, {}) AND endsWith(query_id, '{COPY}')", literal(&self.own))
+    /// Gives the condition for this run's queries in `system.processes`.
+    pub(super) fn of_own(&self) -> String {
+        format!("startsWith(query_id, {})", literal(&self.own))
     }
 
     fn of_others(&self) -> String {

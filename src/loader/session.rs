@@ -449,6 +449,10 @@ impl Session {
 
     fn silent(&self, error: &(dyn std::error::Error + 'static)) -> Error {
         let cause = std::iter::successors(Some(error), |error| (*error).source()).last().unwrap_or(error);
-        Error::Unavailable(format!("no response from ClickHouse at {}: {cause}", self.label))
+        let advice = match cause.to_string().contains("UnknownIssuer") {
+            true => ". Name the CA of its certificate with --ca-file, or for --from-url with --from-ca-file",
+            false => "",
+        };
+        Error::Unavailable(format!("no response from ClickHouse at {}: {cause}{advice}", self.label))
     }
 }

@@ -202,7 +202,7 @@ async fn run(args: &Args, wish: Option<Wish>, session: Session, report: &mut Rep
         ended = kube.unless_interrupted(run.steps(wish, &mut import)) => ended,
         never = destination.hold(), if !args.dry_run => match never {},
     };
-    if ended.is_err() {
+    if !args.dry_run {
         destination.stop().await;
     }
     run.report.tables.extend(import.map(Import::into_reports).unwrap_or_default());

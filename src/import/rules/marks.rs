@@ -38,8 +38,8 @@ pub(in crate::import) enum Change {
 pub(in crate::import) struct Mark {
     /// They are ordered by their blocks.
     parts: Vec<Part>,
-    /// It is the block of the last lightweight UPDATE that has a patch part.
-    last_patch: i64,
+    /// Lightweight UPDATEs write to partitions of patches, which number their blocks themselves.
+    patches: BTreeMap<String, Mark>,
     /// An insert with a lower block number than these may still commit, or be fetched.
     may_get_late_blocks: bool,
 }
@@ -53,10 +53,8 @@ impl Marks {
         parts.sort_by_key(|it| it.first_block);
         let patched = id.strip_prefix("patch-").and_then(|rest| Some(rest.split_once('-')?.1));
         let mark = self.0.entry(patched.unwrap_or(id).to_owned()).or_default();
-        match patched {
-            Some(_) => mark.last_patch = parts.iter().map(|it| it.last_block).fold(mark.last_patch, i64::max),
-            None => (mark.parts, mark.may_get_late_blocks) = (parts, may_get_late_blocks),
-        }
+        let mark = if patched.is_some() { mark.patches.entry(id.to_owned()).or_default() } else { mark };
+        (mark.parts, mark.may_get_late_blocks) = (parts, may_get_late_blocks);
     }
 
     pub(in crate::import) fn of(&self, id: &str) -> Mark {
@@ -75,7 +73,7 @@ impl Marks {
     pub(in crate::import) fn last_writes(&self) -> String {
         String::from_iter(self.0.iter().filter(|(_, mark)| mark.rows() > 0).map(|(id, mark)| {
             let blocks = mark.parts.iter().map(|it| it.last_block.max(it.mutation.cast_signed()));
-            format!("{id}:{};", blocks.fold(mark.last_patch, i64::max))
+            format!("{id}:{:?}({});", blocks.max(), Self(mark.patches.clone()).last_writes())
         }))
     }
 }
@@ -91,13 +89,15 @@ impl Mark {
 
     /// `keeps_rows` says that no merge of this table changes the number of its rows.
     pub(in crate::import) fn change_since(&self, before: &Self, keeps_rows: bool) -> Change {
-        if self.last_patch > before.last_patch {
-            return Change::Written;
-        }
+        let unpatched = Self::default();
+        let patched = self
+            .patches
+            .iter()
+            .map(|(id, now)| now.change_since(before.patches.get(id).unwrap_or(&unpatched), false));
         let is_gone = |old: &Part| old.rows > 0 && !self.parts.iter().any(|it| it.rows > 0 && it.covers(old));
         let has_lost_rows = before.parts.iter().any(is_gone) || (keeps_rows && self.rows() != before.rows());
         let each = self.parts.iter().filter(|it| it.rows > 0).map(|part| before.change_to(part));
-        each.fold(if has_lost_rows { Change::Unclear } else { Change::None }, Change::max)
+        each.chain(patched).fold(if has_lost_rows { Change::Unclear } else { Change::None }, Change::max)
     }
 
     /// Tells how a later part has come from these.
@@ -151,7 +151,7 @@ mod tests {
             ("1_1_0_0_11_10 2_2_0_0_22_1 3_3_0_0_33_10", Change::Written),
             ("1_4_1_0_99_20", Change::Written),
             ("0_3_1_0_99_20", Change::Written),
-            ("1_1_0_0_11_10 3_3_0_0_33_10 p4_4_0_0_44_1", Change::Written),
+            ("1_1_0_0_11_10 3_3_0_0_33_10 p0_0_0_4_44_1", Change::Written),
         ] {
             assert_eq!(mark(now, false).change_since(&mark(before, false), false), expected, "{now}");
         }
