@@ -69,6 +69,7 @@ impl Reader {
             // TLS ends at the proxies, whose ports no server knows.
             .replace("--url", &format!("--member {} --url", self.proxies[1].url()))
             .replace("https://ch-0.ch:8443", &self.proxies[0].url())
+            .replace("http://ch-0.ch:8123", &format!("http://{plain}"))
             // dbt connects to the server itself.
             .replace("host: ch-0.ch", &format!("host: {}", plain.ip()))
             .replace("port: 8443", &format!("port: {}", plain.port()))
