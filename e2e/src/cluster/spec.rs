@@ -106,6 +106,19 @@ impl ClusterSpec {
         Self::sharded(&[members], zookeeper, dir)
     }
 
+    /// One server that knows no Keeper and no cluster, and has no user for the operator.
+    pub fn alone(dir: &Path) -> Result<Self> {
+        let unused = ports::loopback(ports::free()?).to_string();
+        let mut spec = Self::new(1, unused, dir)?;
+        spec.publisher = false;
+        spec.keeper_map_prefix.clear();
+        let removed = r#"<clickhouse>
+            <zookeeper remove="1"/><distributed_ddl remove="1"/><remote_servers remove="1"/><macros remove="1"/>
+        </clickhouse>"#;
+        spec.members[0].add_file("config.d/without_keeper.xml", removed)?;
+        Ok(spec)
+    }
+
     /// Any shape: `shards` has the number of replicas of each shard.
     pub fn sharded(shards: &[usize], zookeeper: String, dir: &Path) -> Result<Self> {
         let mut members = Vec::new();

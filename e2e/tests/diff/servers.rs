@@ -5,7 +5,7 @@ use publication_e2e::cluster::{ClickHouseCluster, Client, ClusterSpec, External,
 use publication_e2e::leash::Leashed;
 use publication_e2e::workdir::WorkDir;
 use publication_e2e::zookeeper::ZooKeeper;
-use publication_e2e::{Error, Result, ports};
+use publication_e2e::{Error, Result};
 
 /// What the variables select for the shared server.
 pub enum Choice {
@@ -62,17 +62,9 @@ impl Servers {
     /// One server that knows no Keeper and no cluster.
     pub async fn alone(lane: Lane, time_zone: &str) -> Result<Self> {
         let work = work()?;
-        let unused = ports::loopback(ports::free()?).to_string();
-        let mut spec = ClusterSpec::new(1, unused, work.path())?;
-        spec.publisher = false;
-        spec.keeper_map_prefix.clear();
-        let settings = format!(
-            r#"<clickhouse>
-                <zookeeper remove="1"/><distributed_ddl remove="1"/><remote_servers remove="1"/><macros remove="1"/>
-                <timezone>{time_zone}</timezone>
-            </clickhouse>"#
-        );
-        spec.members[0].add_file("config.d/without_keeper.xml", &settings)?;
+        let spec = ClusterSpec::alone(work.path())?;
+        let settings = format!("<clickhouse><timezone>{time_zone}</timezone></clickhouse>");
+        spec.members[0].add_file("config.d/time_zone.xml", &settings)?;
         Ok(Self::of(ClickHouseCluster::start_spec(spec, lane).await?, work))
     }
 

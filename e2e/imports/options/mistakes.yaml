@@ -1,0 +1,12 @@
+steps:
+  - old: CREATE TABLE events ENGINE = MergeTree ORDER BY id AS SELECT number AS id FROM numbers(10)
+  - {run: import $db --finish, exit: [64], refuses: [[--yes, --stop-writers]]}
+  - {run: import $db --dry-run --cancel, exit: [64]}
+  - {run: import $db --from-url old:8123, exit: [64], refuses: [[--from-url]]}
+  - {run: import $db --wait soon, exit: [64], refuses: [[--wait]]}
+  - {run: import $db.evnets, refuses: [[evnets]]}
+  - {run: import $db --skip evnets, exit: [1, 64], refuses: [[evnets]]}
+  - {run: import $db --replace evnets, exit: [1, 64], refuses: [[evnets]]}
+  - {run: import $db --from-database $db_none, refuses: [[$db_none]]}
+  - {run: import $db_none --from-database $db, refuses: [[$db_none]]}
+  - {run: import $db, variables: {CLICKHOUSE_FROM_PASSWORD: wrong}, exit: [1, 3], refuses: [[--from-]]}

@@ -1,0 +1,99 @@
+//! The clusters that a database comes from.
+
+use publication_e2e::cluster::{ClickHouseCluster, ClusterSpec, Lane, OTHER_CLUSTER};
+use publication_e2e::error::Context;
+use publication_e2e::proxy::FaultProxy;
+use publication_e2e::workdir::WorkDir;
+use publication_e2e::zookeeper::ZooKeeper;
+use publication_e2e::{Result, ports};
+use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
+use serde::Deserialize;
+
+/// Every server has this for `GraphiteMergeTree('rollup')`. It keeps the last version of each minute.
+pub const GRAPHITE: &str = "<rollup><version_column_name>Version</version_column_name><default><function>max</function>\
+                            <retention><age>0</age><precision>60</precision></retention></default></rollup>";
+
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+pub enum Origin {
+    /// A 24.8 server without Keeper.
+    #[default]
+    Server,
+    /// Two replicas of 25.8.
+    Replicas,
+}
+
+impl Origin {
+    pub fn lane(self) -> Lane {
+        match self {
+            Self::Server => Lane::V24_8,
+            Self::Replicas => Lane::V25_8,
+        }
+    }
+}
+
+/// The fields are dropped from the top, so the directory goes last.
+pub struct Source {
+    /// It is in front of the first server's HTTP port.
+    pub proxy: FaultProxy,
+    pub cluster: ClickHouseCluster,
+    /// The first server also has this port, and a native one with TLS.
+    pub https_port: u16,
+    _zookeeper: Option<ZooKeeper>,
+    _work: WorkDir,
+}
+
+impl Source {
+    pub async fn start(origin: Origin, certificates: &Certificates) -> Result<Self> {
+        let work = WorkDir::new("import-source")?;
+        let (mut spec, zookeeper) = match origin {
+            Origin::Server => (ClusterSpec::alone(work.path())?, None),
+            Origin::Replicas => {
+                let zookeeper = ZooKeeper::start(&work.subdir("zookeeper")?).await?;
+                (ClusterSpec::new(2, zookeeper.address(), work.path())?, Some(zookeeper))
+            }
+        };
+        spec.publisher = false;
+        let one_cluster = format!(r#"<remote_servers><{OTHER_CLUSTER} remove="1"/></remote_servers>"#);
+        for member in &spec.members {
+            member.add_file(
+                "config.d/source.xml",
+                &format!("<clickhouse>{one_cluster}{GRAPHITE}</clickhouse>"),
+            )?;
+        }
+        let https_port = ports::free()?;
+        let tls = format!(
+            "<clickhouse><https_port>{https_port}</https_port><tcp_port_secure>{}</tcp_port_secure><openSSL><server>
+                <certificateFile>{}</certificateFile><privateKeyFile>{}</privateKeyFile><verificationMode>none</verificationMode>
+            </server></openSSL></clickhouse>",
+            ports::free()?,
+            work.write("server.pem", &certificates.server)?.display(),
+            work.write("server.key", &certificates.server_key)?.display(),
+        );
+        spec.members[0].add_file("config.d/tls.xml", &tls)?;
+        let cluster = ClickHouseCluster::start_spec(spec, origin.lane()).await?;
+        let proxy = FaultProxy::start(0, cluster.member(0)?.http()).await?;
+        Ok(Self { proxy, cluster, https_port, _zookeeper: zookeeper, _work: work })
+    }
+}
+
+/// A private CA and the certificate of a source, as PEM.
+pub struct Certificates {
+    pub ca: String,
+    server: String,
+    server_key: String,
+}
+
+impl Certificates {
+    pub fn new() -> Result<Self> {
+        let ca_key = KeyPair::generate().context("the CA's key")?;
+        let mut ca = CertificateParams::default();
+        ca.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        ca.distinguished_name.push(DnType::CommonName, "the sources' CA");
+        let ca_pem = ca.self_signed(&ca_key).context("the CA's certificate")?.pem();
+        let key = KeyPair::generate().context("the server's key")?;
+        let mut server = CertificateParams::new(["127.0.0.1".to_owned()]).context("the server's names")?;
+        server.distinguished_name.push(DnType::CommonName, "127.0.0.1");
+        let signed = server.signed_by(&key, &Issuer::new(ca, ca_key)).context("the server's certificate")?;
+        Ok(Self { ca: ca_pem, server: signed.pem(), server_key: key.serialize_pem() })
+    }
+}
