@@ -11,6 +11,7 @@ mod faults;
 mod figures;
 mod hand;
 mod idle;
+mod import;
 mod load;
 mod partitions;
 mod placement;
@@ -52,6 +53,7 @@ async fn main() -> Result<()> {
         ("rebalance", rebuild::rebalance::measure().boxed_local()),
         ("replicate", rebuild::replicate::measure().boxed_local()),
         ("diff", rebuild::diff::measure().boxed_local()),
+        ("import", import::measure().boxed_local()),
         (LARGE, rebuild::large::measure().boxed_local()),
     ];
     let names = parts.each_ref().map(|(name, _)| *name);
