@@ -9,6 +9,7 @@ pub mod marks;
 pub(crate) mod parentheses;
 pub mod parse;
 pub mod quoting;
+pub(crate) mod refreshable;
 pub mod shape;
 pub(crate) mod sharding_key;
 pub mod values;

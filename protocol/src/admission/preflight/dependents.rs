@@ -9,10 +9,11 @@
 //! candidate's (to retire the predecessor, or to publish where there is no target).
 
 use super::breakage::Swap;
-use super::usage::{Refresh, Usage, shown};
+use super::usage::{Usage, shown};
 use super::{Definition, DependentKind, MemberFacts};
 use crate::sql::parse::TableName;
 use crate::sql::quoting::literal;
+use crate::sql::refreshable::Refreshable;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::Names;
@@ -203,11 +204,12 @@ fn of_definition(
             continue;
         };
         let swap = swap.filter(|_| of_target);
+        let refresh = || Refreshable::of(&definition.create_query);
         let reads = usage.reads(&table) || (loads && definition.engine == "Dictionary");
         if reads {
             found.push(match swap.map(|swap| swap.against_reader(usage)) {
                 // Another table has other block numbers, and replaced partitions get new ones.
-                _ if usage.refresh() == Some(Refresh::AppendsNewRows) => (
+                _ if refresh().is_some_and(|it| it.is_incremental) => (
                     format!("reads {name} with APPEND INCREMENTAL, and would skip or repeat rows"),
                     Bar::Broken(Rule::B9, RESTART_CURSOR),
                 ),
@@ -220,7 +222,7 @@ fn of_definition(
         }
         if usage.writes(&table) || (reads && definition.engine == "Buffer") {
             found.push(match swap.and_then(|swap| swap.against_writer(usage)) {
-                _ if usage.refresh() == Some(Refresh::Overwrites) => {
+                _ if refresh().is_some_and(|it| !it.appends) => {
                     (format!("overwrites {name} at each refresh"), Bar::Broken(Rule::B9, STOP_REFRESH))
                 }
                 Some(why) => breaking(rule, "writes to", name, &why),

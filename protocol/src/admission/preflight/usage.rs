@@ -10,17 +10,6 @@ use std::collections::BTreeSet;
 const FORWARDING: &[&str] =
     &["remote", "remoteSecure", "cluster", "clusterAllReplicas", "Distributed", "Buffer"];
 
-/// What a refreshable view does at each refresh.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Refresh {
-    /// It replaces the whole table that it writes to.
-    Overwrites,
-    /// `APPEND`: it inserts the result of its whole query.
-    Appends,
-    /// `APPEND INCREMENTAL`: it reads only the blocks whose numbers are higher than those that it has read before.
-    AppendsNewRows,
-}
-
 /// A definition in its parts.
 pub(super) struct Usage<'a> {
     pub(super) of: &'a Definition,
@@ -55,24 +44,6 @@ impl<'a> Usage<'a> {
     /// Whether it is a materialized view with this table behind `TO`.
     pub(super) fn writes(&self, table: &TableName) -> bool {
         self.head.windows(4).any(|four| four[0].is_word("TO") && is_dotted(&four[1..], table))
-    }
-
-    /// What each refresh does, if it is a refreshable view.
-    pub(super) fn refresh(&self) -> Option<Refresh> {
-        // The first six tokens end with the view's own name.
-        let (_, clauses) = self.head.get(6..)?.split_first().filter(|(first, _)| first.is_word("REFRESH"))?;
-        // A word beside a dot is the name of a database or a table.
-        let dot = Some(&Token::Symbol('.'));
-        let is_keyword = |at: usize, word: &str| {
-            clauses.get(at).is_some_and(|token| token.is_word(word))
-                && clauses.get(at + 1) != dot
-                && clauses[..at].last() != dot
-        };
-        Some(match (0..clauses.len()).find(|at| is_keyword(*at, "APPEND")) {
-            Some(at) if is_keyword(at + 1, "INCREMENTAL") => Refresh::AppendsNewRows,
-            Some(_) => Refresh::Appends,
-            None => Refresh::Overwrites,
-        })
     }
 
     pub(super) fn reads(&self, table: &TableName) -> bool {

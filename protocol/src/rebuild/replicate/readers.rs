@@ -9,10 +9,10 @@ use crate::admission::preflight::aftermath::merges;
 use crate::observation::rebuild::{Server, Table, TableSnapshot};
 use crate::rebuild::copies::Copies;
 use crate::rebuild::kafka;
-use crate::rebuild::refresh::Refreshable;
 use crate::sql::distributed::Distributed;
 use crate::sql::lexer::lex;
 use crate::sql::parse::{TableName, Token, parenthesised};
+use crate::sql::refreshable::Refreshable;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
@@ -118,7 +118,7 @@ impl Surroundings<'_> {
             let why = match (table.engine.as_str(), Refreshable::of(&table.create_query)) {
                 (_, Some(clauses)) => {
                     let is_repeated = clauses.appends
-                        && clauses.runs_on_each_replica(table)
+                        && clauses.runs_on_each_replica(table.in_replicated_database)
                         && self.peers(server).any(|peer| peer.named(&table.name).is_some());
                     let why = "appends its result on every replica, so the replicated table would get it several times";
                     return (is_inlet && is_repeated).then(|| refused(&table.name, why).remedied(ON_ONE_REPLICA));

@@ -1,7 +1,7 @@
 //! Finds every table whose rows each replica keeps for itself, for `replicate DATABASE` and `doctor` (Y-21).
 
-use crate::rebuild::refresh::Refreshable;
 use crate::sql::parse::TableName;
+use crate::sql::refreshable::Refreshable;
 use crate::types::identity::is_derived;
 use std::collections::{BTreeMap, BTreeSet};
 

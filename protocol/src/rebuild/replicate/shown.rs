@@ -6,9 +6,9 @@ use crate::admission::activity::{Inlets, table_of_call};
 use crate::admission::preflight::Definition;
 use crate::admission::preflight::aftermath::{readers_of, reads};
 use crate::observation::rebuild::{Server, Table};
-use crate::rebuild::refresh::Refreshable;
 use crate::sql::lexer::{Token, lex};
 use crate::sql::parse::TableName;
+use crate::sql::refreshable::Refreshable;
 use std::collections::BTreeSet;
 
 /// The names under which one server shows the target's rows, or what several replicas compute from them.
@@ -80,7 +80,8 @@ struct OwnRefresh<'a> {
 
 fn refreshes_from<'a>(server: &'a Server, source: &'a TableName) -> impl Iterator<Item = OwnRefresh<'a>> {
     server.tables.iter().filter_map(move |view| {
-        let clauses = Refreshable::of(&view.create_query).filter(|it| it.runs_on_each_replica(view))?;
+        let clauses = Refreshable::of(&view.create_query)
+            .filter(|it| it.runs_on_each_replica(view.in_replicated_database))?;
         let definition = Definition {
             name: view.name.clone(),
             engine: view.engine.clone(),
