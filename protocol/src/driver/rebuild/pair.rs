@@ -81,6 +81,14 @@ impl<'a> Pair<'a> {
     /// Y-3: the switch must not undo a setting or a comment that the target has got since the start.
     pub(super) fn keeps_options(&self, record: &Rebuild) -> Result<(), Finding> {
         let Both { old, new } = self.tables;
+        // The rebuild of a table that the target feeds pauses the target too, which hides its own value of that setting.
+        if old.has(Mark::Pause) && !new.has(Mark::Pause) {
+            let message = format!(
+                "waiting for another rebuild, which has paused the inserts into {} on {}",
+                old.name.table, self.server.label
+            );
+            return Err(waits(Rule::Y4, message));
+        }
         let mut unequal = old.unequal_options(new);
         for mark in [Mark::Hold, Mark::Numbering, Mark::Compact] {
             let own = self.tables.map(|table| {

@@ -3,13 +3,13 @@
 use super::spec;
 use crate::rebuild::bed::{LONG, OLD, ROWS, SERVER_DOWN};
 use crate::rebuild::kills::{Step, Tables, Victim, at_each_step, kill_at};
-use crate::rebuild::{on, try_to_revert};
+use crate::rebuild::{SEALED, on, try_to_revert};
 use crate::stage::{SOON, Stage, expect};
 use publication_e2e::Result;
 use publication_e2e::poll::{Seen, eventually};
-use publication_e2e::proxy::{Fault, StatementKind};
+use publication_e2e::proxy::{Fault, Rule, StatementKind};
 use publication_e2e::writers::{EVENTS, FIRST_ID, Writer, Writers, events};
-use serde_json::json;
+use serde_json::{Value, json};
 use std::time::Duration;
 
 const SUM: &str = "SELECT count(), sum(cityHash64(id, user_id, at))";
@@ -102,6 +102,31 @@ pub async fn with_a_rollup(s: &mut Stage) -> Result<()> {
     s.everywhere_gives(&format!("SELECT count() FROM (({totals}) EXCEPT ({stored}))"), "0").await?;
     s.everywhere_gives(&format!("SELECT count() FROM (({stored}) EXCEPT ({totals}))"), "0").await?;
     s.replicate_says("events", 0, &["is replicated already"]).await.map(drop)
+}
+
+/// The pause of the rollup stops the inserts into its source too, whose own rebuild must then only wait.
+// proves: Y-4, Y-21
+pub async fn beside_its_rollup(s: &mut Stage) -> Result<()> {
+    prepare(s).await?;
+    s.create("TABLE", "seen", "(id UInt64) ENGINE = MergeTree ORDER BY id").await?;
+    s.create("MATERIALIZED VIEW", "to_seen", "TO {db}.seen AS SELECT id FROM {db}.events").await?;
+    s.rebuild(json!({"replicate": {}, "candidate": null, "cutover": "Manual"})).await?;
+    s.rebuild_is("phase", "CaughtUp").await?;
+    let (rollup, sealed) = (format!("{}-seen", s.database), Rule::new(Fault::HoldRequest).containing(SEALED));
+    let sealed = s.env.rule(sealed)?;
+    s.rebuild_as(&rollup, json!({"replicate": {}, "candidate": null, "target": "seen"})).await?;
+    sealed.reached(1, LONG).await.map_err(|error| s.env.explain(&error))?;
+    s.change_rebuild(json!({"cutover": "Automatic"})).await?;
+    let has_met_it = |status: &Value| {
+        ["another rebuild", "max_parts_in_total"].iter().any(|it| status["error"].to_string().contains(it))
+    };
+    let status = s.rebuild_status(&s.database, "its wait", has_met_it).await?;
+    expect(&status.to_string(), &status["outcome"], &Value::Null)?;
+    sealed.release();
+    s.rebuild_status(&rollup, "its success", |it| it["outcome"] == "Succeeded").await?;
+    s.rebuild_is("outcome", "Succeeded").await?;
+    s.is_replicated("seen").await?;
+    judge(s, s.writers(&[]).await?).await
 }
 
 pub async fn in_a_replicated_database(s: &mut Stage) -> Result<()> {

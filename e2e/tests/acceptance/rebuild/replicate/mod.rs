@@ -24,6 +24,7 @@ const KILLS: &[Step] = &[Step::CopyChunk, Step::Seal, Step::Exchange];
 pub const CASES: &[Case] = &[
     case("replicate_under_writers", 2, |s| Box::pin(live::under_writers(s))).by_default(),
     case("replicate_a_rollup_on_three_replicas", 3, |s| Box::pin(live::with_a_rollup(s))),
+    case("replicate_a_source_beside_its_rollup", 2, |s| Box::pin(live::beside_its_rollup(s))),
     case("replicate_a_rollup_on_shards", TWO_BY_TWO, |s| Box::pin(live::with_a_rollup(s))),
     case("replicate_a_replicated_database_on_three_replicas", 3, |s| {
         Box::pin(live::in_a_replicated_database(s))
