@@ -341,10 +341,10 @@ fn statements(
     let situation = Situation {
         target_exists,
         replicated_database: is_replicated(answer),
-        sharded: answer
-            .members
-            .iter()
-            .any(|its| its.view.windows(2).any(|pair| pair[0].shard != pair[1].shard)),
+        sharded: answer.members.iter().any(|its| {
+            planned::passes_replace_on(&its.server_version)
+                && its.view.windows(2).any(|pair| pair[0].shard != pair[1].shard)
+        }),
         in_set: wanted.in_set,
         retained_as: Some(present.candidate.as_str()).filter(|name| name != candidate),
     };

@@ -60,6 +60,9 @@ pub(super) fn sharded_table(report: &Report, shards: &Shards) -> String {
         let rows: Vec<[String; 2]> =
             report.statements.iter().map(|s| [s.step.to_owned(), s.sql.clone()]).collect();
         line(columns("  ", &rows));
+        if partial && !shards.is_empty() {
+            line("  Each REPLACE is sent once for each shard. Before 26.8, a Replicated database gets one and passes it on.".to_owned());
+        }
         if report.statements.iter().any(|statement| statement.step == Action::Drop.as_str()) {
             let (old, new) = if partial { ("candidate", "partitions") } else { ("old table", "table") };
             line(format!(

@@ -43,7 +43,7 @@ impl Shards {
         Self(shards.into_iter().map(shard).collect())
     }
 
-    fn is_empty(&self) -> bool {
+    pub(super) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 

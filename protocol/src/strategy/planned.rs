@@ -2,6 +2,7 @@
 
 use super::{exchange, partitions};
 use crate::admission::Terms;
+use crate::admission::preflight::versions::line;
 use crate::record::effect::Effect;
 use crate::sql::local::Local;
 use crate::sql::parse::Statement;
@@ -14,7 +15,7 @@ pub struct Situation<'a> {
     pub target_exists: bool,
     /// The database is `Replicated`, so no statement has `ON CLUSTER` (P-6).
     pub replicated_database: bool,
-    /// The cluster has several shards.
+    /// The cluster has several shards. It counts only if some server passes a REPLACE on to them (T-3).
     pub sharded: bool,
     /// The publication runs as a set, which keeps the old partitions until it has ended (S-4).
     pub in_set: bool,
@@ -29,6 +30,13 @@ pub enum Planned {
     Queued(Statement),
     /// It is sent to single replicas.
     Local(Local),
+}
+
+/// Whether a server of this version writes REPLACE PARTITION into the log of a `Replicated` database, so that every shard runs it.
+/// A version that cannot be read counts as such an older one (T-3).
+#[doc(hidden)]
+pub fn passes_replace_on(version: &str) -> bool {
+    line(version) < Some(partitions::REPLACES_LOCALLY)
 }
 
 /// Each statement with the name of its step. Names that are drawn later end in a word in angle brackets.

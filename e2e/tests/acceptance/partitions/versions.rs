@@ -4,6 +4,7 @@ use super::{
     AFTER, BEFORE, SOURCE, expect_published, grant, retaining, roll_back, rows, succeeds, tables,
     until_error, usual,
 };
+use crate::commands::cli::{run, text as printed};
 use crate::looks::TARGET;
 use crate::stage::{SOON, SPACE, Stage, expect};
 use publication_e2e::Result;
@@ -11,6 +12,7 @@ use publication_e2e::cluster::{Client, Lane, PUBLISHER, SHARDED, literal};
 use publication_e2e::error::Context;
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::proxy::{Fault, Hook, Rewriter, Rule, Statement, StatementKind};
+use serde_json::json;
 use std::sync::Arc;
 
 /// An `Atomic` database on each server.
@@ -94,6 +96,15 @@ pub async fn local_replace(s: &mut Stage) -> Result<()> {
         tables(s, SHARDED, &[0, 2]).await?;
         grant(s).await?;
         let _imitation = upgrade(s, upgraded).await?;
+        // Only a statement that is passed on may have more than 32 partitions.
+        let long =
+            retaining(s, 8).with(json!({"partitions": Vec::from_iter((1..=33).map(|id| id.to_string()))}));
+        let plan = ["plan", "-f", "-"];
+        let planned =
+            printed(&run(s.env.control_plane.kubeconfig(), &plan, &long.manifest().to_string()).await?);
+        let of_target = planned.lines().filter(|line| line.trim_start().starts_with("publish ")).count();
+        let shown = (of_target, planned.contains("once for each shard"));
+        expect(&planned, &shown, &(if upgraded.len() == 4 { 2 } else { 1 }, true))?;
         succeeds(s, &retaining(s, 8)).await?;
         expect_published(s, AFTER, 1).await?;
         let requests = s.requests(StatementKind::Alter);

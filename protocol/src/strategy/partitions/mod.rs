@@ -50,7 +50,7 @@ const REPEATS_QUIET: u32 = 3;
 /// Partitions of the target in one statement.
 const BATCH: usize = 32;
 /// From this version on, a server does not write REPLACE PARTITION into the log of a `Replicated` database.
-const REPLACES_LOCALLY: (u32, u32) = (26, 8);
+pub(super) const REPLACES_LOCALLY: (u32, u32) = (26, 8);
 
 const BY_HAND: &str = "Compare these partitions of both tables, and end the publication with a verdict: see docs/guides/partitions.md.";
 const RETRIED: &str = "Remove the cause, which system.query_log on that replica names. The operator tries again by itself. For other ways out, see docs/guides/partitions.md.";
