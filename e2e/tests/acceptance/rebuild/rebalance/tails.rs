@@ -2,8 +2,9 @@
 
 use crate::rebuild::bed::USER;
 use crate::rebuild::trial::{Table, Trial, has_outcome, play_selected};
-use crate::stage::{Stage, expect};
+use crate::stage::{SOON, Stage, expect};
 use publication_e2e::Result;
+use publication_e2e::poll::{Seen, eventually};
 use serde_json::json;
 
 /// The large parts never merge.
@@ -71,11 +72,16 @@ async fn play(trial: &Trial<'_>, table: Table<'_>, suffix: &str) -> Result<()> {
         insert(1, "SELECT 0, number, cityHash64(number), -1 FROM numbers(8, 2)").await?;
     }
     insert(1, "SELECT 0, number, 7, 1 FROM numbers(8, 2)").await?;
-    trial.sql_on(1, &format!("OPTIMIZE TABLE {{table}}{suffix}")).await?;
-    trial.sql_on(1, &format!("SYSTEM SYNC REPLICA {{table}}{suffix}")).await?;
-    let parts =
-        trial.sql_on(1, &format!("SELECT uniqExact(_part) FROM {{table}}{suffix} WHERE month = 0")).await?;
-    expect("the parts after the merge", &parts.trim(), &"2")?;
+    // One OPTIMIZE may choose other parts, or find some of these in a background merge.
+    eventually(SOON, "the small parts have merged", || async {
+        trial.sql_on(1, &format!("OPTIMIZE TABLE {{table}}{suffix}")).await?;
+        trial.sql_on(1, &format!("SYSTEM SYNC REPLICA {{table}}{suffix}")).await?;
+        let parts = trial
+            .sql_on(1, &format!("SELECT uniqExact(_part) FROM {{table}}{suffix} WHERE month = 0"))
+            .await?;
+        Ok(Seen::when(parts.trim() == "2", parts))
+    })
+    .await?;
     trial.change(json!({"suspend": false})).await?;
     has_outcome(&trial.switch().await?, &["Succeeded"])?;
 
