@@ -80,7 +80,7 @@ fn changes_of_paths(value: &str, from: &Type, to: &Type) -> Vec<String> {
     if let Some(types) = inner_types(Both { old: value, new: &new }, Both { old: &from.text, new: &to.text })
     {
         changes.push(format!("isNotNull({value}) AND {} != {}", types.old, types.new));
-        changes.push(loses_nested_types(value, from));
+        changes.push(loses_nested_types(value, Both { old: from, new: to }));
     }
     for (path, data_type) in typed_paths(to).filter(|it| !typed_paths(from).any(|own| own == *it)) {
         let (was, is) = (at(&old, &path), text(&at(&new, &path)));

@@ -57,15 +57,44 @@ pub(super) fn inner_types(value: Both<&str>, data_type: Both<&str>) -> Option<Bo
     }
 }
 
-/// A condition that holds if this JSON value has objects or mixed values inside an array, and its text does not give the same types
-/// again. No function lists the types in there.
-pub(super) fn loses_nested_types(value: &str, json: &Type) -> String {
+/// A condition that holds if this JSON value has objects or mixed values inside an array, and the conversion changes a type in there.
+/// No function lists those types. So the value's text must give the same value again, and the new limits must not change that.
+pub(super) fn loses_nested_types(value: &str, json: Both<&Type>) -> String {
     let object = format!("assumeNotNull({value})");
+    let mut changes = format!("{object} != CAST(toJSONString({object}), {})", literal(&json.old.text));
+    if limits(json.old) != limits(json.new) {
+        let paths = json.new.arguments.iter().map(String::as_str).filter(|it| !is_limit(it));
+        let arguments = Vec::from_iter(limits(json.old).into_iter().chain(paths)).join(", ");
+        let with_old_limits =
+            if arguments.is_empty() { "JSON".to_owned() } else { format!("JSON({arguments})") };
+        let [was, is] = [&with_old_limits, &json.new.text]
+            .map(|it| sums_of_bytes(&format!("CAST({object}, {})", literal(it))));
+        changes += &format!(" OR {was} != {is}");
+    }
     format!(
         "if(isNotNull({value}) AND arrayExists(__type -> match(__type, 'JSON|Dynamic'), mapValues(JSONAllPathsWithTypes({object}))), \
-         {object} != CAST(toJSONString({object}), {}), 0)",
-        literal(&json.text)
+         {changes}, 0)"
     )
+}
+
+fn is_limit(argument: &str) -> bool {
+    argument
+        .split_once('=')
+        .is_some_and(|(name, _)| ["max_dynamic_paths", "max_dynamic_types"].contains(&name.trim()))
+}
+
+fn limits(json: &Type) -> Vec<&str> {
+    json.arguments.iter().map(String::as_str).filter(|it| is_limit(it)).collect()
+}
+
+/// RowBinary has the type of every value. The order of its paths depends on the limits, so only sums of its bytes are comparable.
+fn sums_of_bytes(json: &str) -> String {
+    // These bytes say "array of JSON", perhaps Nullable, and are followed by the limits and by three empty lists.
+    let array_type = literal(r"\x1E\x23?\x30\x00\C{2,4}?\x00{3}");
+    let bytes = format!(
+        "reinterpret(replaceRegexpAll(formatRow('RowBinary', {json}), {array_type}, ''), 'Array(UInt8)')"
+    );
+    format!("(arraySum({bytes}), L2SquaredNorm({bytes}))")
 }
 
 /// The paths of a JSON type that have a type, without its settings and the paths that it skips.
