@@ -45,6 +45,7 @@ mod prune;
 mod publish;
 mod rebuild;
 pub mod receipt;
+mod remains;
 mod remote_plan;
 mod repair;
 mod request_grants;

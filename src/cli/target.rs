@@ -215,23 +215,26 @@ fn inherits(later: &ClusterPublicationStatus, earlier: &ClusterPublicationStatus
 /// The rows of the whole table after the last of these publications, if they were counted.
 pub(super) fn rows(published: &[Published<'_>]) -> Option<i64> {
     let ((object, status), earlier) = published.split_last()?;
+    counted_rows(object, status).or_else(|| {
+        // A rollback restores the table that the operation which it names has replaced.
+        let is_whole = !is_partial(&object.spec.candidate, &object.spec.target);
+        let undone = &object.additions().restore.as_ref().filter(|_| is_whole)?.operation_id;
+        let at = earlier.iter().position(|(_, its)| its.operation_id.as_ref() == Some(undone))?;
+        let (_, before) = earlier[..at].last()?;
+        (uuid(before) == uuid(status)).then(|| rows(&earlier[..at]))?
+    })
+}
+
+/// The rows of the whole table after this publication, if it has counted them itself.
+pub(super) fn counted_rows(object: &ClusterPublication, status: &ClusterPublicationStatus) -> Option<i64> {
     if let Some(change) = &status.change {
         return Some(change.rows);
     }
     if let Some(counted) = object.annotations().get(crate::api::TABLE_ROWS_ANNOTATION) {
         return counted.parse().ok();
     }
-    // `spec.rows` then counts only the new partitions.
-    if is_partial(&object.spec.candidate, &object.spec.target) {
-        return None;
-    }
-    object.spec.rows.exact.or_else(|| {
-        // A rollback restores the table that the operation which it names has replaced.
-        let undone = &object.additions().restore.as_ref()?.operation_id;
-        let at = earlier.iter().position(|(_, its)| its.operation_id.as_ref() == Some(undone))?;
-        let (_, before) = earlier[..at].last()?;
-        (uuid(before) == uuid(status)).then(|| rows(&earlier[..at]))?
-    })
+    // `spec.rows` counts only the new partitions.
+    object.spec.rows.exact.filter(|_| !is_partial(&object.spec.candidate, &object.spec.target))
 }
 
 /// Of the table that the publication has left under the target's name.

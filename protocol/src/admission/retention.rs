@@ -74,7 +74,7 @@ pub(crate) fn check_undivided(kept: &Retained, recorded: &Inventory) -> Result<(
 
 fn not_retained(names: &Names, operation: Digest) -> Finding {
     let message = format!(
-        "restore.operationId: {} does not retain the table that operation {} replaced; it has expired, was restored, or was never kept",
+        "restore.operationId: {} does not retain the table that operation {} replaced; it has expired, was restored, or was never kept. `history --live` lists the retained tables. If the control table is from an older backup, see docs/operations/restores.md",
         names.target,
         operation.short()
     );

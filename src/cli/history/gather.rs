@@ -7,10 +7,13 @@ use crate::cli::clusters;
 use crate::cli::failure::Stop;
 use crate::cli::inspect::{At, Cluster, Found, find};
 use crate::cli::output::note;
-use crate::cli::target::{Table, Wanted, qualified, uuid};
+use crate::cli::remains::{Comparison, Fate, published_by};
+use crate::cli::target::{Table, Wanted, published, qualified, rows, uuid};
+use crate::clickhouse::catalog::remains;
 use crate::cluster_access::retention::retained;
 use crate::environment::kube_now;
 use publication_protocol::record::Ending;
+use publication_protocol::sql::parse::TableName;
 use publication_protocol::types::phase::Phase;
 
 pub(super) async fn history(which: &Which) -> Result<History, Stop> {
@@ -79,6 +82,19 @@ async fn of_record(which: &Which, table: Table, objects: &[ExtendedPublication])
             table.name()
         ));
         last = None;
+    }
+    if last.is_some() && record.phase.is_final() {
+        let published = published(objects);
+        let (seconds, rows) = match published.iter().position(|(_, its)| its.operation_id == last) {
+            Some(at) => (published_by(published[at].1), rows(&published[..=at])),
+            None => ((record.payload.updated_ms / 1_000).cast_signed(), None),
+        };
+        let name = TableName { database: table.database.clone(), table: table.target.clone() };
+        let servers = remains::read(&cluster.connection, &name, seconds).await;
+        if let Some(changed) = servers.map(|it| Comparison::of(&it, rows)).filter(|it| it.fate != Fate::Kept)
+        {
+            note(&format!("warning: {}, see docs/operations/restores.md.", changed.doubt(&table.name())));
+        }
     }
     Ok(History::new(table, Source::Keeper, last, &retained(record, &extension), objects, &kube_now()))
 }

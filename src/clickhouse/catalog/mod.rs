@@ -18,6 +18,7 @@ pub(crate) mod presence;
 pub mod probe;
 pub(super) mod processes;
 mod rebuild;
+pub(crate) mod remains;
 pub(crate) mod replication_queue;
 pub(crate) mod survey;
 

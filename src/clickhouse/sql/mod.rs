@@ -30,6 +30,7 @@ mod preflight;
 pub(super) mod presence;
 pub(super) mod rebuild;
 mod records;
+pub(crate) mod remains;
 pub(super) mod replication_queue;
 pub(crate) mod requests;
 mod scratch;

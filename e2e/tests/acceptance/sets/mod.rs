@@ -37,7 +37,7 @@ const OLD_ROWS: u64 = 3;
 const NEW_ROWS: u64 = 5;
 
 /// Builds a candidate for each target, and returns their set.
-async fn set_of(s: &Stage, name: &str, targets: &[&str], (suffix, rows): (u32, u64)) -> Result<Value> {
+pub async fn set_of(s: &Stage, name: &str, targets: &[&str], (suffix, rows): (u32, u64)) -> Result<Value> {
     let mut tables = Vec::new();
     for target in targets {
         let candidate = format!("{target}__pub_{suffix}");

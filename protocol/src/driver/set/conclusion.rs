@@ -133,7 +133,7 @@ impl Pass {
         }
         self.tracker.memory.stale_since = Some(since);
         self.finding = Some(if tick.now.boot_ms.saturating_sub(since) > STALE_READ_MS_MAX {
-            let message = "the Keeper records of the set keep contradicting each other, so Keeper may have been restored; see docs/operations/recovery.md";
+            let message = "the Keeper records of the set keep contradicting each other, so Keeper or the control table may have been restored; see docs/operations/restores.md";
             Rule::S5.blocks(ErrorCode::AuthorityUnavailable, message)
         } else {
             Rule::S5.waits(

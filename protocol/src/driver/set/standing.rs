@@ -70,6 +70,14 @@ pub(crate) fn standing<'a>(member: &View, first: Option<&'a View>) -> Standing<'
     }
 }
 
+/// Whether the set's first record is older than the attempt that took `member`. Unless that read is stale, the control table was
+/// restored, and no decision can free the record (C-15).
+pub(crate) fn is_set_back(member: &View, first: Option<&View>) -> bool {
+    let taken =
+        member.set.as_ref().and_then(|set| set.first.as_ref().or_else(|| set.commit.as_ref()?.slots.first()));
+    taken.is_some_and(|taken| first.is_none_or(|first| first.version < taken.version))
+}
+
 /// What somebody who wants a set's record may do about the set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Clearing {

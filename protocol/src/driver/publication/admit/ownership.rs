@@ -119,10 +119,14 @@ fn foreign_slot(pass: &mut Pass, slot: FullSlot, missing: Option<Finding>, tick:
 }
 
 pub(crate) fn wait_for_holder(pass: &Pass, slot: &FullSlot) -> Then {
+    wait_for(pass, held_against(slot, &pass.intent.owner))
+}
+
+pub(crate) fn wait_for(pass: &Pass, why: Finding) -> Then {
     if let Some(expired) = expired(&pass.intent) {
         return Then::fail(vec![expired]);
     }
-    FirstLook::before_ending(pass, vec![held_against(slot, &pass.intent.owner)])
+    FirstLook::before_ending(pass, vec![why])
 }
 
 /// The record is free.

@@ -7,15 +7,19 @@ use crate::driver::publication::dispatch::record_write::Writing;
 use crate::driver::publication::{
     After, End, Pass, PortAnswer, PortCall, Requeue, Retries, Stage, Then, Tick, record_read,
 };
-use crate::driver::set::standing::{Change, Clearing, Standing, View, clearing, standing};
+use crate::driver::set::standing::{Change, Clearing, Standing, View, clearing, is_set_back, standing};
 use crate::record::FullSlot;
 use crate::sql::parse::TableName;
+use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::target_key;
 use crate::types::limits::SET_STANDSTILL_MS;
+use crate::types::rule::Rule;
 
 /// An abort, a release, and one more for a race.
 const WRITES_PER_PASS_MAX: u32 = 3;
+
+const SET_BACK: &str = "the target's Keeper record is held by a set whose records have lower versions than it has written. If this lasts, the control table was restored and must be replaced, see docs/operations/restores.md";
 
 /// What a pass met in the records that it wanted.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
@@ -91,6 +95,10 @@ fn judge_set(pass: &mut Pass, slot: FullSlot, first: Option<&FullSlot>, tick: &T
         (Some(Clearing::Release), _) => clear(pass, &slot, false, tick),
         (Some(Clearing::Abort), Some(first)) => clear(pass, first, true, tick),
         _ if is_committed && pass.upkeep.is_some() => carry_set(pass, slot, tick),
+        _ if pass.upkeep.is_none() && is_set_back(&view, first_view.as_ref()) => {
+            pass.met.waited_for = Some(slot.record.target());
+            ownership::wait_for(pass, Rule::S5.waits(ErrorCode::AuthorityConflict, SET_BACK))
+        }
         _ => wait(pass, &slot),
     }
 }
