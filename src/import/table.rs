@@ -209,7 +209,7 @@ impl Table {
         let (before, keeps_rows) = (marks.left.clone(), self.keeps_rows());
         let may_swap_rows =
             self.merges_rows() && before.has_several_parts() && elements(&self.source.sorting_key).len() > 1;
-        self.report.copied_partitions += 1;
+        self.report.copied_partitions += usize::from(before.rows() > 0);
         for is_last in [false, true] {
             self.replace(shared, id, &marks, is_last && may_swap_rows).await?;
             marks = self.marks_of(shared, id).await?;

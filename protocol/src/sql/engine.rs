@@ -68,7 +68,7 @@ impl Engine {
     }
 
     pub(crate) fn keeper_path(&self) -> Option<String> {
-        self.text(0).filter(|_| self.is_replicated() && self.arguments[0].starts_with('\''))
+        self.text(0).filter(|_| !self.replication().is_empty())
     }
 
     /// The arguments that say how rows are merged.
@@ -165,7 +165,11 @@ mod tests {
             fresh(r"ReplicatedReplacingMergeTree('/t/{shard}/it\'s, (odd/', '{replica}', v) ORDER BY (a, b)"),
             r"ReplicatedReplacingMergeTree('/t/{shard}/it\'s, (odd_{uuid}', '{replica}', v) ORDER BY (a, b)"
         );
-        for pathless in ["ReplacingMergeTree(v) ORDER BY a", "ReplicatedReplacingMergeTree(v) ORDER BY a"] {
+        for pathless in [
+            "ReplacingMergeTree(v) ORDER BY a",
+            "ReplicatedReplacingMergeTree(v) ORDER BY a",
+            "ReplicatedGraphiteMergeTree('rollup') ORDER BY a",
+        ] {
             assert_eq!(fresh(pathless), pathless);
         }
     }
