@@ -185,10 +185,6 @@ impl Target {
         !["", "tuple()"].contains(&self.definition.keys[2].as_str())
     }
 
-    pub(crate) fn cluster(&self) -> &str {
-        &self.cluster
-    }
-
     /// The cluster, if the rows are spread over several shards.
     pub(crate) fn sharded_on(&self) -> Option<&str> {
         (groups(&self.replicas).len() > 1).then_some(&self.cluster)

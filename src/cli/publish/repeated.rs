@@ -34,7 +34,7 @@ pub(super) async fn check(
             return Ok((live, None));
         }
         let name = TableName { database: table.database.clone(), table: table.target.clone() };
-        let sql = remains(&name, published_by(status)).everywhere(live.cluster());
+        let sql = remains(&name, published_by(status)).everywhere(&live.cluster);
         let servers = session.rows(sql.text(), &[("skip_unavailable_shards", "0")]).await?;
         Ok((live, Some(Comparison::of(&servers, counted_rows(object, status)))))
     };
