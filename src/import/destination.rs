@@ -118,7 +118,7 @@ impl Destination {
         };
         created.map_err(|error| match error {
             Refused(why) => Refused(format!(
-                "{why}\nCreate it yourself and run the command again, or pass --skip {}. The statement was:\n{statement}",
+                "{why}\nRemove that cause or create it yourself, and run the command again. Or pass --skip {}. The statement was:\n{statement}",
                 creation.name()
             )),
             passing => passing,

@@ -89,7 +89,10 @@ impl Source {
                 error.to_string().lines().filter(|it| !it.is_empty()).take(2).map(str::to_owned),
             )
             .join(" ");
-            return Err(Refused(format!("the new server cannot read from {address}: {cause}\n{advice}")));
+            return Err(Refused(format!(
+                "the new server cannot read from {address}: {}\n{advice}",
+                cause.trim_end_matches(" Log:")
+            )));
         }
         if servers? == BTreeSet::from([self.end.server().id.to_string()]) {
             return Ok(());

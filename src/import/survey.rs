@@ -35,6 +35,9 @@ impl Import<'_> {
         report.errors.extend(source.separate_copies(&old, &self.scope).await?);
         report.warnings.extend(source.warning().into_iter().chain(plan.warnings));
         report.by_hand = plan.by_hand;
+        for creation in &plan.creations {
+            present.check_is_even(&new.database, creation.name())?;
+        }
         let columns = [source.end.columns().await?, new.columns().await?];
         for object in plan.copied {
             present.check_is_even(&new.database, &object.name)?;
@@ -55,9 +58,10 @@ impl Import<'_> {
             }
         }
         // This also shows whether the login may see what `--finish` has to wait for.
-        quiet::pending(&source.end, &self.names())
-            .await
-            .map_err(|error| error.within("cannot see the source's writers"))?;
+        match quiet::pending(&source.end, &self.names()).await {
+            Err(Refused(why)) => report.errors.push(format!("cannot see the source's writers: {why}")),
+            pending => drop(pending?),
+        }
         let writers =
             inlets(&old.own, &source.end.database, &self.names()).into_iter().filter_map(how_to_stop);
         report.warnings.extend(writers.map(|it| format!("{it} when you stop the writers")));
@@ -90,7 +94,7 @@ impl Import<'_> {
             usual_window: source.end.names(&window).await?.pop_first().unwrap_or_else(|| "0".to_owned()),
             old_database: &source.end.database,
             database: &destination.end.database,
-            present: present.everywhere().map(|it| it.name.as_str()).collect(),
+            present: &present.own,
             on_cluster: destination.servers.on_cluster(),
             replicates: destination.servers.replicates_new_tables(destination.end.session()).await,
             in_replicated_database: destination.servers.in_replicated_database,
@@ -133,7 +137,13 @@ impl Import<'_> {
                     table.report.expired_rows = readable.expired_rows().await?;
                 }
                 if present.get(table.name()).is_some() {
-                    table.target = Some(destination.target(table.name()).await?);
+                    table.target = Some(destination.target(table.name()).await.map_err(|error| match error {
+                        Refused(why) if !table.is_live() => Refused(format!(
+                            "{} is empty on the new cluster, so drop it there, and the import creates it. As it is, it cannot be used: {why}",
+                            table.name()
+                        )),
+                        other => other,
+                    })?);
                 }
                 Ok(())
             };

@@ -440,8 +440,14 @@ impl Session {
     }
 
     fn exception(&self, body: &str, status: http::StatusCode) -> Result<Exception> {
-        let foreign =
-            || Error::Unavailable(format!("{} gave HTTP {status} and no ClickHouse result", self.label));
+        let advice = if body.contains("clickhouse-client") {
+            ". That is the native port, so use the HTTP one"
+        } else {
+            ""
+        };
+        let foreign = || {
+            Error::Unavailable(format!("{} gave HTTP {status} and no ClickHouse result{advice}", self.label))
+        };
         let code = ServerError::find(body).ok_or_else(foreign)?.code;
         let message = body.rsplit_once(" (version ").map_or(body, |(message, _)| message);
         Ok(Exception { code, message: message.trim().to_owned() })

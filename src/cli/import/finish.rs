@@ -38,10 +38,22 @@ impl Run<'_> {
             }
             note(&screen::pause(import.reports()));
             let question = "Stop the source's writers now. Type yes when they have stopped: ";
-            let consent = confirm::yes(std::io::stderr(), Format::Table, question, "").await;
-            return consent
-                .map(|()| Instant::now())
-                .map_err(|why| Stop::Refused(format!("{why}. Nothing was published, and the copy is kept")));
+            // A slip such as `y` does not end the command, because by now the writers may have stopped.
+            loop {
+                match confirm::answer(std::io::stderr(), Format::Table, question, "")
+                    .await
+                    .map_err(Stop::Refused)?
+                    .as_str()
+                {
+                    "yes" => return Ok(Instant::now()),
+                    "no" | "n" | "" => {
+                        return Err(Stop::Refused(
+                            "you did not type yes. Nothing was published, and the copy is kept".to_owned(),
+                        ));
+                    }
+                    _ => {}
+                }
+            }
         };
         note("Stopping the writers.");
         let (begun, (sender, ended)) = (Instant::now(), tokio::sync::oneshot::channel());
@@ -80,11 +92,13 @@ impl Run<'_> {
         }
         let candidates = import.candidates();
         note(&format!("Publishing {} table(s).", candidates.len()));
+        self.is_publishing = true;
         let objects = self.publications.create(&candidates, written_before).await?;
         let code = self
             .publications
             .follow(&objects, self.report, &mut |table| import.note_published(table))
             .await?;
+        self.is_publishing = false;
         if code != 0 {
             return Ok(code);
         }

@@ -173,6 +173,8 @@ struct Run<'a> {
     publications: &'a Publications<'a>,
     report: &'a mut Report,
     begun: Instant,
+    /// Publications may exist that have not ended.
+    is_publishing: bool,
 }
 
 async fn run(args: &Args, wish: Option<Wish>, session: Session, report: &mut Report) -> Result<u8, Stop> {
@@ -196,6 +198,7 @@ async fn run(args: &Args, wish: Option<Wish>, session: Session, report: &mut Rep
         publications: &publications,
         report,
         begun,
+        is_publishing: false,
     };
     let mut import = None;
     let ended = tokio::select! {
@@ -204,6 +207,12 @@ async fn run(args: &Args, wish: Option<Wish>, session: Session, report: &mut Rep
     };
     if !args.dry_run {
         destination.stop().await;
+    }
+    if run.is_publishing {
+        run.report.warnings.push(
+            "the publications go on without this command. Keep the writers stopped, and run it again"
+                .to_owned(),
+        );
     }
     run.report.tables.extend(import.map(Import::into_reports).unwrap_or_default());
     if !args.finish {

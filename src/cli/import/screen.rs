@@ -66,17 +66,17 @@ pub(super) fn report(report: &Report, is_dry_run: bool) -> String {
     }
     blocks.extend(report.tables.iter().filter_map(|it| it.difference.as_ref()).map(difference));
     if !report.by_hand.is_empty() {
-        let each = report.by_hand.iter().map(|it| {
-            let statements = String::from_iter(it.statements.iter().map(|sql| format!("{sql};\n")));
-            format!("-- {}: {}.\n{statements}", it.name, it.reason.replace('\n', " "))
-        });
-        blocks.push(format!("Left to you, on the new cluster:\n{}", String::from_iter(each)));
+        blocks.push(by_hand(report, is_dry_run));
     }
     blocks.extend(match report.result {
         Ending::Planned => Some("Dry run: nothing was changed.\n".to_owned()),
         Ending::Copied => Some(format!("{}\nNothing is published yet. Repeat this command at any time, or add --finish.\n", pause(&report.tables))),
         Ending::Finished => Some(format!(
-            "Every table has the source's rows, and the writers can use the new cluster. They were stopped for {}.\n{}",
+            "{} The writers were stopped for {}.\n{}",
+            match report.by_hand.len() {
+                0 => "The imported tables have the source's rows on every replica.",
+                _ => "The imported tables have the source's rows on every replica. Run the statements above before you start the writers.",
+            },
             seconds(Duration::from_secs_f64(report.pause_seconds)),
             changed(&report.tables).map(|it| it + "\n").unwrap_or_default()
         )),
@@ -84,6 +84,31 @@ pub(super) fn report(report: &Report, is_dry_run: bool) -> String {
         Ending::Stopped => None,
     });
     blocks.join("\n")
+}
+
+/// A run that only copies gives no statements, because rows that are carried over before the writers stop would be too few.
+fn by_hand(report: &Report, is_dry_run: bool) -> String {
+    if report.result == Ending::Copied
+        || (!is_dry_run
+            && report.result == Ending::Stopped
+            && report.tables.iter().any(|it| it.state != State::Planned))
+    {
+        let names = Vec::from_iter(report.by_hand.iter().map(|it| it.name.as_str())).join(", ");
+        return format!("Left to you: {names}. --finish ends with their statements.\n");
+    }
+    let each = String::from_iter(report.by_hand.iter().map(|it| {
+        let statements = String::from_iter(it.statements.iter().map(|sql| format!("{sql};\n")));
+        format!("-- {}: {}.\n{statements}", it.name, it.reason)
+    }));
+    let parameter = match each.contains("{password:String}") {
+        true => {
+            "-- Give the source's password as the query parameter `password`, as with `clickhouse-client --param_password`.\n"
+        }
+        false => "",
+    };
+    format!(
+        "Left to you, on the new cluster, after --finish and while the writers are stopped:\n{parameter}{each}"
+    )
 }
 
 fn tables(tables: &[TableReport]) -> String {

@@ -39,7 +39,7 @@ pub(in crate::import) struct Schema<'a> {
     pub old_database: &'a str,
     pub database: &'a str,
     /// The new database has these objects.
-    pub present: BTreeSet<&'a str>,
+    pub present: &'a [Object],
     pub on_cluster: String,
     pub replicates: bool,
     pub in_replicated_database: bool,
@@ -101,12 +101,12 @@ impl Schema<'_> {
                 derived.join(", ")
             ));
         }
-        let mut available = self.present.clone();
+        let mut available = BTreeSet::from_iter(self.present.iter().map(|it| it.name.as_str()));
         for object in self.in_order() {
             let (name, kind) = (object.name.as_str(), object.kind(self.objects, &self.table_functions));
-            let is_missing = !self.present.contains(name);
+            let is_missing = self.lacks(name);
             if kind == Kind::Stored && is_whole && !is_internal(object) {
-                plan.by_hand.push(self.carried_over(object));
+                plan.by_hand.extend(self.carried_over(object));
             }
             if !scope.includes(object) {
                 continue;
@@ -116,10 +116,15 @@ impl Schema<'_> {
                 needs.iter().map(|it| it.name.as_str()).find(|it| is_missing && !available.contains(it));
             match (kind, lacking) {
                 (Kind::Stored, _) => {
-                    plan.by_hand.extend((!is_whole).then(|| self.carried_over(object)));
+                    plan.by_hand.extend(self.carried_over(object).filter(|_| !is_whole));
+                    let what = if object.is_materialized_view() {
+                        "is a view without TO"
+                    } else {
+                        "is no MergeTree table"
+                    };
                     plan.refusals.push(format!(
-                        "{name} stores rows, but is no MergeTree table, so it cannot be copied and compared. \
-                         Pass --skip {name}, and carry it over with the statements that are printed"
+                        "{name} stores rows but {what}, so it cannot be published. Pass --skip {name}. If it has no rows on the new cluster, \
+                         carry it over with the statements that are printed"
                     ));
                 }
                 (Kind::MergeTree, _) => match self.table(object, lacking) {
@@ -147,6 +152,10 @@ impl Schema<'_> {
         }
         plan.copied.sort_by(|a, b| a.name.cmp(&b.name));
         plan
+    }
+
+    fn lacks(&self, name: &str) -> bool {
+        self.present.iter().all(|it| it.name != name)
     }
 
     fn misspelt(&self, scope: &Scope) -> Vec<String> {
@@ -186,7 +195,7 @@ impl Schema<'_> {
                  Run ALTER TABLE … REMOVE TTL on the source, and give the new table its TTL after the import. Or pass --skip {name}"
             ));
         }
-        if self.present.contains(name.as_str()) {
+        if !self.lacks(&name) {
             return Ok(None);
         }
         let why = match (self.definition(object), lacking) {
@@ -233,42 +242,60 @@ impl Schema<'_> {
         }
     }
 
-    /// A view without TO gets a table of its own, so that it can be replicated, rebuilt and backfilled from then on.
-    fn carried_over(&self, object: &Object) -> ByHand {
+    /// Gives none if the new table has rows already. A view without TO gets a table of its own, which can be replicated and rebuilt.
+    fn carried_over(&self, object: &Object) -> Option<ByHand> {
         let (name, on_cluster) = (&object.name, &self.on_cluster);
         let qualified = |name: &str| format!("{}.{}", identifier(self.database), identifier(name));
         let source = self.address.table(self.old_database, name, &literal(self.user));
         let insert = |into: &str| {
-            format!("INSERT INTO {} SELECT * FROM {source} SETTINGS insert_deduplicate = 0", qualified(into))
+            let into = qualified(into);
+            format!(
+                "INSERT INTO {into} SELECT * FROM {source} WHERE (SELECT throwIf(count() > 0, 'it has rows already') FROM {into}) = 0 \
+                 SETTINGS insert_deduplicate = 0"
+            )
         };
-        let is_missing = !self.present.contains(name.as_str());
-        let inner = self.objects.iter().find(|it| inner_names(name, &object.uuid).contains(&it.name));
-        let (reason, statements) = match inner
-            .filter(|_| is_missing && !object.is_refreshed())
-            .and_then(|it| self.definition(it))
-        {
-            Some(definition) => {
-                let (table, select) = (format!("{name}_rows"), self.moved(object, &object.as_select));
-                let create = format!("CREATE TABLE {}{on_cluster} {definition}", qualified(&table));
-                let view = format!(
-                    "CREATE MATERIALIZED VIEW {}{on_cluster} TO {} AS {select}",
-                    qualified(name),
-                    qualified(&table)
-                );
-                (
-                    "it is a view without TO. Run these once, while the writers are stopped",
-                    vec![create, insert(&table), view],
-                )
-            }
-            None if object.engine == "Set" => (
-                "no query can read a Set, so fill it as you did before",
-                Vec::from_iter(is_missing.then(|| self.statement(object))),
-            ),
-            None => (
-                "its rows are not copied. While the writers are stopped, run the INSERT on each replica that lacks them",
-                Vec::from_iter(is_missing.then(|| self.statement(object)).into_iter().chain([insert(name)])),
-            ),
+        let by_hand = |reason: &str, statements| {
+            Some(ByHand { name: name.clone(), reason: reason.to_owned(), statements })
         };
-        ByHand { name: name.clone(), reason: reason.to_owned(), statements }
+        let present = self.present.iter().find(|it| it.name == *name).map(|it| store_of(it, self.present));
+        if present.is_some_and(|it| it.stored_rows > 0) {
+            return None;
+        }
+        let is_new_view = present.is_none() && object.is_materialized_view() && !object.is_refreshed();
+        if let Some(definition) = self.definition(store_of(object, self.objects)).filter(|_| is_new_view) {
+            let (table, select) = (format!("{name}_rows"), self.moved(object, &object.as_select));
+            let create = format!("CREATE TABLE {}{on_cluster} {definition}", qualified(&table));
+            let view = format!(
+                "CREATE MATERIALIZED VIEW {}{on_cluster} TO {} AS {select}",
+                qualified(name),
+                qualified(&table)
+            );
+            return by_hand(
+                "it is a view without TO. Run these on one server",
+                vec![create, insert(&table), view],
+            );
+        }
+        let mut statements = Vec::from_iter(present.is_none().then(|| self.statement(object)));
+        if object.engine == "Set" {
+            return by_hand("no query can read a Set, so fill it as you did before", statements);
+        }
+        statements.push(insert(name));
+        let engine = &present.unwrap_or_else(|| store_of(object, self.objects)).engine;
+        match engine.starts_with("Replicated") || engine == "KeeperMap" {
+            true => by_hand("its rows are not copied. Run the INSERT on one server", statements),
+            false => by_hand(
+                "its rows are not copied, and it is not replicated. Run the INSERT on each replica",
+                statements,
+            ),
+        }
     }
+}
+
+/// Gives the table that has the rows of a materialized view, and any other object itself.
+fn store_of<'a>(object: &'a Object, all: &'a [Object]) -> &'a Object {
+    let names = match object.leads_to() {
+        Some((to, _)) => vec![to.table],
+        None => inner_names(&object.name, &object.uuid).into(),
+    };
+    all.iter().find(|it| names.contains(&it.name)).unwrap_or(object)
 }
