@@ -162,7 +162,7 @@ impl Object {
                 Written::Name(at) if is_known => text.replace_range(at, &identifier(new)),
                 Written::InText(at) if is_known => text.replace_range(at, &literal(&format!("{new}.{name}"))),
                 Written::Query(at, query) => {
-                    text.replace_range(at, &literal(&self.moved(&query, old, new, all)))
+                    text.replace_range(at, &literal(&self.moved(&query, old, new, all)));
                 }
                 Written::Alone(at) if name == old => text.replace_range(at, &literal(new)),
                 _ => {}
@@ -194,7 +194,7 @@ impl Object {
                             && index > 0
                             && tokens[index - 1].0 == Token::Word("TABLE".to_owned()) =>
                         {
-                            add(text, Written::Elsewhere)
+                            add(text, Written::Elsewhere);
                         }
                         None if has_names_as_texts => add(text, Written::Alone(at.clone())),
                         None => {}

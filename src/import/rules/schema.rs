@@ -141,7 +141,7 @@ impl Schema<'_> {
                 _ if !is_missing => {}
                 (Kind::Active(reason), _) => plan.by_hand.push(self.by_hand(object, reason)),
                 (Kind::Passive, Some(other)) => {
-                    plan.by_hand.push(self.by_hand(object, &format!("it needs {other}")))
+                    plan.by_hand.push(self.by_hand(object, &format!("it needs {other}")));
                 }
                 (Kind::Passive, None) => {
                     plan.creations
