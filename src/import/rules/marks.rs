@@ -159,7 +159,7 @@ mod tests {
 
     #[test]
     fn a_merge_can_hide_a_late_block() {
-        let (before, merged) = ("1_1_0_0_11_10 3_3_0_0_33_10", mark("1_3_1_0_99_21", true));
+        let (before, merged) = ("1_1_0_0_11_10 3_3_0_0_33_10", mark("1_3_2_0_99_21", true));
         assert_eq!(merged.change_since(&mark(before, true), false), Change::Unclear);
         assert_eq!(merged.change_since(&mark(before, false), true), Change::Unclear);
         assert_eq!(merged.change_since(&mark("1_1_0_0_11_10 2_3_1_0_33_11", true), true), Change::None);
