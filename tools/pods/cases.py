@@ -9,6 +9,7 @@ from beds import NEWER_FIELD, OPERATOR, SPACE, Bed
 from certified import certified
 from first_rebuild import first_rebuild
 from holds import Hold
+from imported import imported
 from installation import installed_by_make
 from kube import OUTCOME_S, READY_S, TOOLS, check, printed, run, until
 from last_release import release_replaced
@@ -301,4 +302,4 @@ def uninstalled(bed):
 # In this order; the last one ends the operator.
 CASES = (first_screen, rights, published, commands_in_pod, compare_and_swap, token_found, member_moved, leader_killed, drained,
          leader_drained, worker_stopped, upgraded, password_changed, namespace_deleted, scheduled, first_rebuild, release_replaced,
-         certified, installed_by_make, uninstalled)
+         certified, imported, installed_by_make, uninstalled)
