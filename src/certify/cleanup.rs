@@ -3,10 +3,11 @@
 use super::objects::Kind;
 use super::rules::feature::Feature;
 use super::rules::verdict::{Step, Verdict};
+use super::servers::{Found, Servers};
 use super::trial::Bench;
-use publication_protocol::sql::quoting::literal;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
+use strum::VariantArray;
 
 const PATIENCE: Duration = Duration::from_secs(90);
 const POLL: Duration = Duration::from_millis(200);
@@ -19,13 +20,31 @@ pub(super) async fn remove(bench: &Bench, feature: Feature, namespaces: &BTreeSe
             delete_objects(bench, kind, namespace, feature).await?;
         }
     }
-    let own = format!("startsWith(name, {})", literal(&feature.target()));
-    let each = servers.ask_tables::<(String, String)>("(name, engine)", &own).await?;
-    let engines = BTreeMap::from_iter(each.into_iter().flat_map(|(_, tables)| tables));
-    for name in feature.to_drop(&Vec::from_iter(engines.keys().map(String::as_str))) {
-        servers.remove(if engines[&name] == "Dictionary" { "DICTIONARY" } else { "TABLE" }, &name).await?;
+    let found = servers.reserved().await?;
+    for name in feature.to_drop(&Vec::from_iter(found.keys().map(String::as_str))) {
+        let Found { is_dictionary, is_ours } = found[&name];
+        if is_ours {
+            servers.remove(if is_dictionary { "DICTIONARY" } else { "TABLE" }, &name).await?;
+        }
     }
     Ok(())
+}
+
+/// Gives the tables that an earlier run has left. It fails if another table has a name that one of these features needs.
+pub(crate) async fn left_over(servers: &Servers, features: &[Feature]) -> Step<Vec<String>> {
+    let found = servers.reserved().await?;
+    let names = Vec::from_iter(found.keys().map(String::as_str));
+    let of = |features: &[Feature], is_ours: bool| {
+        let all = features.iter().flat_map(|it| it.to_drop(&names));
+        Vec::from_iter(all.filter(|name| found[name].is_ours == is_ours))
+    };
+    match of(features, false).as_slice() {
+        [] => Ok(of(Feature::VARIANTS, true)),
+        foreign => Err(Verdict::unknown(format!(
+            "certify needs these names, and did not create their tables: {}. Rename them, or use another database",
+            foreign.join(", ")
+        ))),
+    }
 }
 
 async fn delete_objects(bench: &Bench, kind: Kind, namespace: &str, feature: Feature) -> Step {

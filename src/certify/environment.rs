@@ -8,9 +8,7 @@ use crate::cluster_access::credentials::{check_user_as_caller, user_as_caller};
 use crate::receipts;
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::Api;
-use publication_protocol::admission::preflight::server_settings::{
-    SESSION_ZONE, TIME_ZONE, TUPLE_SUMS, of_profiles,
-};
+use publication_protocol::admission::preflight::server_settings::{SESSION_ZONE, TUPLE_SUMS, of_profiles};
 use publication_protocol::sql::quoting::{identifier, literal};
 use publication_protocol::types::canonical::Digest;
 use serde_json::json;
@@ -24,11 +22,14 @@ const OF_PROFILES: &[&str] = &[
     "compatibility",
     "distributed_ddl_entry_format_version",
     "distributed_foreground_insert",
+    "final",
     "insert_quorum",
+    "insert_quorum_parallel",
     "log_queries",
     "materialized_views_ignore_errors",
     "max_insert_threads",
     "prefer_localhost_replica",
+    "select_sequential_consistency",
     "wait_for_async_insert",
 ];
 const OF_MERGE_TREE: &[&str] = &[
@@ -43,7 +44,6 @@ const OF_MERGE_TREE: &[&str] = &[
     "storage_policy",
 ];
 const OF_SERVERS: &[&str] = &[
-    TIME_ZONE,
     "database_atomic_delay_before_drop_table_sec",
     "default_replica_name",
     "default_replica_path",

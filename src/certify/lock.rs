@@ -49,7 +49,9 @@ impl<'a> Lock<'a> {
     ) -> Step<Self> {
         let namespace = objects.namespace.as_str();
         objects.check_visible(namespace).await?;
-        let columns = "(run UInt64, namespace String, at DateTime) ENGINE = MergeTree ORDER BY tuple()";
+        servers.check_may_drop("TABLE").await?;
+        let columns =
+            "(certify_run UInt64, namespace String, at DateTime) ENGINE = MergeTree ORDER BY tuple()";
         servers.create("TABLE IF NOT EXISTS", &table(), columns).await?;
         let mut lock = Self { servers, run: rand::random(), namespace, namespaces: BTreeSet::new() };
         let mut others = lock.others().await?;
@@ -112,8 +114,9 @@ impl<'a> Lock<'a> {
     }
 
     async fn others(&self) -> Step<Vec<Beat>> {
-        let source = format!("{} WHERE run != {}", self.servers.table(&table()), self.run);
-        let each = self.servers.ask("(namespace, now() - at)", &source).await?;
+        let source = format!("{} WHERE certify_run != {}", self.servers.table(&table()), self.run);
+        let each = self.servers.ask("(namespace, now() - at)", &source).await;
+        let each = each.map_err(|error| error.within(&format!("{} stays until the next run", table())))?;
         Ok(each.into_iter().flat_map(|(_, beats)| beats).collect())
     }
 }

@@ -13,6 +13,7 @@ mod rules;
 mod servers;
 mod trial;
 
+pub(crate) use cleanup::left_over;
 pub(crate) use lock::table as lock_table;
 pub(crate) use objects::Objects;
 pub(crate) use rules::feature::Feature;
@@ -57,9 +58,9 @@ pub(crate) async fn run(bench: &Bench, features: &[Feature], tell: impl Fn(Event
         |(feature, why): (Feature, Verdict)| format!("{}: {}", feature.target(), why.details().join("; "));
     let mut leftovers = Vec::from_iter(leftovers.into_iter().map(shown));
     // The lock's table tells the next run in which namespaces objects are left.
-    if leftovers.is_empty()
-        && let Err(why) = lock.release().await
-    {
+    if !leftovers.is_empty() {
+        leftovers.push(format!("{}: it stays until a run has removed the rest", lock_table()));
+    } else if let Err(why) = lock.release().await {
         leftovers.push(format!("{}: {}", lock_table(), why.details().join("; ")));
     }
     Ok(Report {

@@ -10,6 +10,9 @@ use kube::{Api, Client, ResourceExt};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+/// The name of each object begins with it, and so does that of a rebuild's publication.
+pub(super) const NAME_PREFIX: &str = "certify-";
+
 #[derive(Debug, Clone, Copy, strum::Display)]
 pub(super) enum Kind {
     TableRebuild,
@@ -106,7 +109,7 @@ impl Objects {
         Ok(())
     }
 
-    /// Lists the objects that would publish one of these tables on this cluster.
+    /// Lists the objects of `certify` that would publish one of these tables on this cluster.
     pub(super) async fn list(
         &self,
         kind: Kind,
@@ -124,7 +127,8 @@ impl Objects {
         let is_ours = |object: &&DynamicObject| {
             let spec = &object.data["spec"];
             let cluster = ClusterRef::deserialize(&spec["clusterRef"]).unwrap_or_default();
-            (cluster.namespace_or(namespace), &cluster.name) == (self.home(), &self.cluster.name)
+            object.name_any().starts_with(NAME_PREFIX)
+                && (cluster.namespace_or(namespace), &cluster.name) == (self.home(), &self.cluster.name)
                 && spec["tables"].as_array().map_or_else(|| is_target(spec), |all| all.iter().all(is_target))
         };
         Ok(all

@@ -1,16 +1,19 @@
 //! Reads and writes the scratch tables on each server. Every statement goes to one URL, whose server passes it on.
 
-use super::rules::rows::{Row, Server};
+use super::rules::rows::{MARK, Row, Server};
+use crate::api::CERTIFY_PREFIX;
 use crate::loader::{Error, Session, Target};
 use publication_protocol::sql::quoting::{identifier, literal};
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
+use std::collections::BTreeMap;
 
 type Result<T> = std::result::Result<T, Error>;
 
 /// These stand in the SQL, because a server does not pass on a setting of the URL that has its default value.
 const READ: &str = "aggregate_functions_null_for_empty = 0, empty_result_for_aggregation_by_empty_set = 0, \
-                    prefer_column_name_to_alias = 0, use_query_cache = 0";
+                    prefer_column_name_to_alias = 0, use_query_cache = 0, select_sequential_consistency = 0, \
+                    force_primary_key = 0, force_index_by_date = 0";
 /// When an INSERT returns, its rows are stored.
 const WRITE: &str = "distributed_foreground_insert = 1, async_insert = 0, insert_deduplicate = 0";
 
@@ -26,6 +29,13 @@ pub(crate) struct Servers {
     pub(super) can_replicate: bool,
 }
 
+/// A table, a view or a dictionary whose name has the reserved prefix.
+pub(super) struct Found {
+    pub is_dictionary: bool,
+    /// Every server that has this name has a table of `certify` under it.
+    pub is_ours: bool,
+}
+
 #[derive(Deserialize)]
 struct Answer<T> {
     server: String,
@@ -37,7 +47,7 @@ impl Servers {
     pub(crate) async fn survey(session: Session, database: &str, target: &Target) -> Result<Self> {
         let mut servers = Self {
             session,
-            cluster: target.cluster.clone(),
+            cluster: target.cluster().to_owned(),
             database: database.to_owned(),
             on_cluster: target.on_cluster(),
             all: Vec::new(),
@@ -45,13 +55,14 @@ impl Servers {
         };
         let place = format!(
             "(concat(host_name, ':', toString(port)), shard_num, replica_num, shard_weight, internal_replication != 0, version(), \
-             (SELECT any(engine) FROM system.databases WHERE name = {}))",
+             serverTimezone(), (SELECT any(engine) FROM system.databases WHERE name = {}))",
             literal(database)
         );
         let own = format!("system.clusters WHERE is_local AND cluster = {}", literal(&servers.cluster));
-        type Place = (String, u32, u32, u64, u8, String, Option<String>);
+        type Place = (String, u32, u32, u64, u8, String, String, Option<String>);
         for Answer { server: uuid, rows } in servers.answers::<Place>(&place, &own).await? {
-            let Some((address, shard, replica, weight, internal, version, engine)) = rows.into_iter().next()
+            let Some((address, shard, replica, weight, internal, version, timezone, engine)) =
+                rows.into_iter().next()
             else {
                 let why =
                     format!("the server {uuid} does not find itself in the cluster {}", servers.cluster);
@@ -70,6 +81,7 @@ impl Servers {
                 weight,
                 internal_replication,
                 version,
+                timezone,
                 database_engine,
             };
             servers.all.push(server);
@@ -90,7 +102,9 @@ impl Servers {
     }
 
     pub(super) async fn execute(&self, sql: &str) -> Result<()> {
-        self.session.rows::<IgnoredAny>(sql, &[]).await.map(drop)
+        let done = self.session.rows::<IgnoredAny>(sql, &[]).await;
+        // The statement's beginning names the step and its table.
+        done.map(drop).map_err(|error| error.within(sql.split(" SETTINGS ").next().unwrap_or(sql)))
     }
 
     /// Creates a table, a view or a dictionary on every server.
@@ -100,6 +114,25 @@ impl Servers {
 
     pub(super) async fn remove(&self, kind: &str, name: &str) -> Result<()> {
         self.execute(&format!("DROP {kind} IF EXISTS {}{}", self.table(name), self.on_cluster)).await
+    }
+
+    /// Drops a name that nothing has, so that a missing grant shows before anything is created.
+    pub(super) async fn check_may_drop(&self, kind: &str) -> Result<()> {
+        self.remove(kind, &format!("{CERTIFY_PREFIX}{:032x}", rand::random::<u128>())).await
+    }
+
+    /// Lists what any server has under the reserved prefix.
+    pub(super) async fn reserved(&self) -> Result<BTreeMap<String, Found>> {
+        let value = format!("(name, engine, position(create_table_query, '{MARK}'))");
+        let condition = format!("startsWith(name, '{CERTIFY_PREFIX}')");
+        let mut all = BTreeMap::new();
+        for (_, tables) in self.ask_tables::<(String, String, u64)>(&value, &condition).await? {
+            for (name, engine, mark) in tables {
+                let found = Found { is_dictionary: engine == "Dictionary", is_ours: true };
+                all.entry(name).or_insert(found).is_ours &= mark > 0;
+            }
+        }
+        Ok(all)
     }
 
     /// Inserts into the table of exactly this server.
@@ -152,6 +185,7 @@ impl Servers {
              FROM {source} SETTINGS {READ})) SETTINGS {READ}",
             literal(&self.cluster)
         );
-        self.session.rows(&sql, &[("output_format_json_named_tuples_as_objects", "0")]).await
+        let read = self.session.rows(&sql, &[("output_format_json_named_tuples_as_objects", "0")]).await;
+        read.map_err(|error| error.within(&format!("cannot read {source}")))
     }
 }

@@ -1,8 +1,8 @@
 //! The steps from which each feature is made: create a table, load a candidate, ask the operator, and read every replica.
 
-use super::objects::{Kind, Object, Objects};
+use super::objects::{Kind, NAME_PREFIX, Object, Objects};
 use super::rules::feature::Feature;
-use super::rules::rows::{Load, OLD, Placed, Row, SHARDING_KEY};
+use super::rules::rows::{Load, MARK, OLD, Placed, Row, SHARDING_KEY};
 use super::rules::status::Status;
 use super::rules::verdict::{Difference, Step, Verdict};
 use super::servers::Servers;
@@ -67,7 +67,10 @@ impl Trial<'_> {
     /// Defines a table that does not exist, as `publish --order-by` does.
     pub(super) async fn designed(&self, table: &str, design: Design<'_>) -> Step<Target> {
         let mut target = self.read(table).await?;
-        let fields = ["id", "value"].map(|name| Field { name: name.to_owned(), r#type: "UInt64".to_owned() });
+        if !target.is_missing() {
+            return Err(Verdict::unknown(format!("{table} exists already")));
+        }
+        let fields = ["id", MARK].map(|name| Field { name: name.to_owned(), r#type: "UInt64".to_owned() });
         design.apply(&self.servers.session, &mut target, &fields).await?;
         Ok(target)
     }
@@ -124,7 +127,7 @@ impl Trial<'_> {
         if spec["retain"].is_null() {
             spec["retain"] = json!({"seconds": 0});
         }
-        let name = format!("certify-{}-{:08x}", self.feature, rand::random::<u32>());
+        let name = format!("{NAME_PREFIX}{}-{:08x}", self.feature, rand::random::<u32>());
         self.bench.objects.create(kind, &name, spec).await
     }
 
@@ -164,7 +167,7 @@ impl Trial<'_> {
 
     /// The same for a query over the table.
     pub(super) async fn gives(&self, table: &str, source: &str, rows: &Placed) -> Step {
-        match self.servers.ask::<Row>("(id, value)", source).await {
+        match self.servers.ask::<Row>("(id, certify_value)", source).await {
             Ok(each) => Verdict::unless_any(
                 each.iter().filter_map(|(server, found)| rows.compare(table, server, found)).collect(),
             ),

@@ -40,7 +40,7 @@ pub(super) struct Args {
     /// Write the results, and the versions, settings and grants that they hold for, to this file as JSON.
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     report: Option<PathBuf>,
-    /// How long the operator may take for each publication or rebuild.
+    /// How long the operator may take for each publication or rebuild, from 10s to 1h.
     #[arg(long, value_name = "DURATION", value_parser = timeout, default_value = "5m")]
     timeout: Duration,
     /// Skip the confirmation.
@@ -68,7 +68,7 @@ pub(super) fn main(args: &Args) -> ExitCode {
 }
 
 async fn certify(args: &Args) -> Result<u8, Stop> {
-    args.report.as_deref().map_or(Ok(()), check_folder)?;
+    args.report.as_deref().map_or(Ok(()), prepare_report)?;
     let session = args.connection.session_for("the scratch tables are created")?;
     let mut kube = Kube::connect(&args.access, args.namespace.as_ref()).await?;
     let (client, namespace, database) = (kube.client(), kube.namespace(), args.database.as_str());
@@ -86,7 +86,14 @@ async fn certify(args: &Args) -> Result<u8, Stop> {
         halted: OnceCell::new(),
     };
     let features = Feature::chosen(&args.only);
+    let left = certify::left_over(&bench.servers, &features).await.map_err(|why| stopped(&why))?;
     note(&preview(&bench, database, &features));
+    if !left.is_empty() {
+        note(&format!(
+            "It first removes what an earlier run has left:\n{}",
+            wrapped("  ", &left.join(", "), WIDTH)
+        ));
+    }
     if !args.yes {
         let consent = confirm::yes(stderr(), args.output, "Type yes to start: ", "Pass --yes to start").await;
         consent.map_err(|why| Stop::Refused(format!("{why}. Nothing was created")))?;
@@ -94,7 +101,7 @@ async fn certify(args: &Args) -> Result<u8, Stop> {
     kube.catch_signals(None)?;
     let report = tokio::select! {
         report = certify::run(&bench, &features, |event| show(&event, args.output)) => {
-            report.map_err(|why| Stop::Unknown(why.details().join("; ")))?
+            report.map_err(|why| stopped(&why))?
         }
         stop = second_signal(&mut kube, &bench) => return Err(stop),
     };
@@ -106,15 +113,20 @@ async fn certify(args: &Args) -> Result<u8, Stop> {
     Ok(report.result.exit_code())
 }
 
-/// A mistake in the path should not cost a whole run.
-fn check_folder(file: &Path) -> Result<(), Stop> {
-    let has_folder = file.parent().is_some_and(|it| it.as_os_str().is_empty() || it.is_dir());
-    match has_folder && !file.is_dir() {
-        true => Ok(()),
-        false => {
-            Err(Stop::Refused(format!("--report: {} must be a file in a folder that exists", file.display())))
-        }
+/// A mistake in the path should not cost a whole run. A run that ends early must not leave an older report to be taken for its own.
+fn prepare_report(file: &Path) -> Result<(), Stop> {
+    let refused = |why: &str| Stop::Refused(format!("--report: {}: {why}", file.display()));
+    if file.is_dir() || !file.parent().is_some_and(|it| it.as_os_str().is_empty() || it.is_dir()) {
+        return Err(refused("give a file in a folder that exists"));
     }
+    if file.is_file() {
+        std::fs::write(file, "").map_err(|error| refused(&error.to_string()))?;
+    }
+    Ok(())
+}
+
+fn stopped(why: &Verdict) -> Stop {
+    Stop::Unknown(why.details().join("; "))
 }
 
 /// The first signal lets the run clean up and report. The second ends it at once.
@@ -135,7 +147,7 @@ fn preview(Bench { servers, objects, .. }: &Bench, database: &str, features: &[F
     format!(
         "Certifying the database {database} of {}: {} server(s) in {} shard(s).\n\
          This creates and drops these small tables, views and dictionaries, with their candidates:\n{}\
-         It creates and deletes their publications and rebuilds in the namespace {}, and removes what an earlier run has left.",
+         It creates and deletes their publications and rebuilds in the namespace {}.",
         objects.shown_cluster(),
         servers.all.len(),
         servers.shards(),
@@ -170,9 +182,12 @@ fn summary(report: &Report) -> String {
         Conclusion::Failed => "Failed",
         Conclusion::CouldNotTell => "Could not tell",
     };
-    let left = String::from_iter(report.leftovers.iter().map(|it| format!("Not removed: {it}\n")));
+    let mut left = String::from_iter(report.leftovers.iter().map(|it| format!("Not removed: {it}\n")));
+    if !left.is_empty() {
+        left += "Fix the cause, and run certify again to remove these.\n";
+    }
     format!(
-        "{left}{conclusion} in {} s: {passed} passed, {skipped} skipped, {failed} failed, {unknown} unknown.",
+        "{left}{conclusion} in {} s: {passed} passed, {skipped} skipped, {failed} failed, {unknown} could not tell.",
         report.seconds
     )
 }

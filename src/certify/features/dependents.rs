@@ -13,7 +13,7 @@ async fn publish_new_rows(trial: &Trial<'_>) -> Step {
 pub(super) async fn view(trial: &Trial<'_>) -> Step {
     let (view, target) = (trial.feature.name("reader"), trial.servers.table(&trial.target));
     trial.live(&trial.target, USUAL).await?;
-    trial.servers.create("VIEW", &view, &format!("AS SELECT id, value FROM {target}")).await?;
+    trial.servers.create("VIEW", &view, &format!("AS SELECT id, certify_value FROM {target}")).await?;
     publish_new_rows(trial).await?;
     trial.has(&view, &trial.placed(&NEW)).await
 }
@@ -23,8 +23,11 @@ pub(super) async fn materialized_view(trial: &Trial<'_>) -> Step {
     let (servers, copy) = (trial.servers, trial.feature.name("copy"));
     trial.live(&trial.target, USUAL).await?;
     trial.create(&copy, USUAL).await?;
-    let definition =
-        format!("TO {} AS SELECT id, value FROM {}", servers.table(&copy), servers.table(&trial.target));
+    let definition = format!(
+        "TO {} AS SELECT id, certify_value FROM {}",
+        servers.table(&copy),
+        servers.table(&trial.target)
+    );
     servers.create("MATERIALIZED VIEW", &trial.feature.name("reader"), &definition).await?;
     publish_new_rows(trial).await?;
     let later = trial.placed(&Load { ids: 1000..1300, version: 3 });
@@ -35,15 +38,16 @@ pub(super) async fn materialized_view(trial: &Trial<'_>) -> Step {
 /// With `LIFETIME(0)`, only the operator's reload can give the dictionary the new rows.
 pub(super) async fn dictionary(trial: &Trial<'_>) -> Step {
     let (servers, dictionary) = (trial.servers, trial.feature.name("reader"));
+    servers.check_may_drop("DICTIONARY").await?;
     trial.live(&trial.target, USUAL).await?;
     let definition = format!(
-        "(id UInt64, value UInt64) PRIMARY KEY id SOURCE(CLICKHOUSE(DB {} TABLE {})) LAYOUT(HASHED()) LIFETIME(0)",
+        "(id UInt64, certify_value UInt64) PRIMARY KEY id SOURCE(CLICKHOUSE(DB {} TABLE {})) LAYOUT(HASHED()) LIFETIME(0)",
         literal(&servers.database),
         literal(&trial.target)
     );
     let loaded = async {
         servers.create("DICTIONARY", &dictionary, &definition).await?;
-        servers.ask::<Row>("(id, value)", &servers.table(&dictionary)).await
+        servers.ask::<Row>("(id, certify_value)", &servers.table(&dictionary)).await
     };
     loaded.await.map_err(|error| match code(&error) {
         Some(AUTHENTICATION_FAILED | REQUIRED_PASSWORD) => Verdict::skipped(

@@ -20,7 +20,7 @@ use std::time::{Duration, Instant};
 const BETWEEN_ROUNDS: Duration = Duration::from_secs(1);
 
 pub(super) async fn rebuild(trial: &Trial<'_>) -> Step {
-    const KEY: &str = "value, id";
+    const KEY: &str = "certify_value, id";
     trial.live(&trial.target, USUAL).await?;
     let candidate = empty_candidate(trial, Some(KEY)).await?;
     let (ended, written) = under_inserts(trial, &trial.target, json!({"candidate": candidate})).await?;
@@ -35,7 +35,7 @@ pub(super) async fn backfill(trial: &Trial<'_>) -> Step {
     trial.live(&source, USUAL).await?;
     trial.create(&trial.target, Design { engine: Some("SummingMergeTree"), ..USUAL }).await?;
     let view = format!(
-        "TO {target} AS SELECT digit AS id, sum(amount) AS value FROM (SELECT id % 10 AS digit, value AS amount FROM {}) GROUP BY digit",
+        "TO {target} AS SELECT digit AS id, sum(amount) AS certify_value FROM (SELECT id % 10 AS digit, certify_value AS amount FROM {}) GROUP BY digit",
         servers.table(&source)
     );
     servers.create("MATERIALIZED VIEW", &trial.feature.name("reader"), &view).await?;
@@ -58,7 +58,8 @@ pub(super) async fn rebalance(trial: &Trial<'_>) -> Step {
     trial.create(&trial.target, USUAL).await?;
     trial.insert(&trial.target, &Placed::in_runs(&servers.all, &OLD.rows())).await?;
     let address = [&servers.cluster, &servers.database, &trial.target].map(|it| literal(it)).join(", ");
-    let definition = format!("(id UInt64, value UInt64) ENGINE = Distributed({address}, {SHARDING_KEY})");
+    let definition =
+        format!("(id UInt64, certify_value UInt64) ENGINE = Distributed({address}, {SHARDING_KEY})");
     servers.create("TABLE", &distributed, &definition).await?;
     let spec =
         json!({"candidate": empty_candidate(trial, None).await?, "rebalance": {"distributed": distributed}});
@@ -73,7 +74,7 @@ pub(super) async fn replicate(trial: &Trial<'_>) -> Step {
     }
     trial
         .servers
-        .create("TABLE", &trial.target, "(id UInt64, value UInt64) ENGINE = MergeTree ORDER BY id")
+        .create("TABLE", &trial.target, "(id UInt64, certify_value UInt64) ENGINE = MergeTree ORDER BY id")
         .await?;
     trial.insert(&trial.target, &trial.placed(&OLD)).await?;
     let (ended, written) = under_inserts(trial, &trial.target, json!({"replicate": {}})).await?;

@@ -34,7 +34,7 @@ pub(super) async fn row_count(trial: &Trial<'_>) -> Step {
 
 pub(super) async fn check(trial: &Trial<'_>) -> Step {
     let mut spec = prepared(trial).await?;
-    spec["checks"] = json!([{"name": "values", "unique": ["value"]}]);
+    spec["checks"] = json!([{"name": "values", "unique": ["certify_value"]}]);
     is_refused(trial, spec, ErrorCode::CheckFailed).await
 }
 

@@ -5,7 +5,10 @@ use serde::Serialize;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-/// Every scratch table has these two columns: `id` and `value`.
+/// Every scratch table, view and dictionary has this column, and so has each copy that the operator makes. Nothing without it is dropped.
+pub(crate) const MARK: &str = "certify_value";
+
+/// These are the values of `id` and of [`MARK`].
 pub(crate) type Row = (u64, u64);
 
 /// The factor spreads a few hundred ids over the shards, even if those have large weights.
@@ -30,7 +33,9 @@ impl Load {
     /// The server computes the same rows from this.
     pub(crate) fn query(&self) -> String {
         let (first, count, base) = (self.ids.start, self.count(), self.version * 1000);
-        format!("SELECT number AS id, toUInt64(number % 50 + {base}) AS value FROM numbers({first}, {count})")
+        format!(
+            "SELECT number AS id, toUInt64(number % 50 + {base}) AS certify_value FROM numbers({first}, {count})"
+        )
     }
 
     pub(crate) fn count(&self) -> u64 {
@@ -50,6 +55,7 @@ pub(crate) struct Server {
     pub weight: u64,
     pub internal_replication: bool,
     pub version: String,
+    pub timezone: String,
     pub database_engine: String,
 }
 
@@ -103,7 +109,7 @@ impl Placed {
         self.of(server.shard).iter().skip(before).step_by(replicas.count()).copied().collect()
     }
 
-    /// What `SELECT id % 10, sum(value) … GROUP BY 1` gives on each shard.
+    /// What `SELECT id % 10, sum(certify_value) … GROUP BY 1` gives on each shard.
     pub(crate) fn totals(&self) -> Self {
         let of_shard = |rows: &[Row]| {
             let mut totals = BTreeMap::new();
@@ -138,9 +144,19 @@ mod tests {
     use super::*;
 
     fn server(shard: u32, replica: u32, weight: u64) -> Server {
-        let [uuid, version, database_engine] = [const { String::new() }; 3];
+        let [uuid, version, timezone, database_engine] = [const { String::new() }; 4];
         let address = format!("ch-{shard}-{replica}");
-        Server { uuid, address, shard, replica, weight, internal_replication: true, version, database_engine }
+        Server {
+            uuid,
+            address,
+            shard,
+            replica,
+            weight,
+            internal_replication: true,
+            version,
+            timezone,
+            database_engine,
+        }
     }
 
     #[test]

@@ -75,7 +75,9 @@ impl Status {
             None if self.dispatch_time.is_some() => {
                 Verdict::failed(expected, format!("no end within --timeout: {}", self.problem()))
             }
-            None => Verdict::unknown(format!("no end within --timeout: {}", self.problem())),
+            None => {
+                Verdict::unknown(format!("no end within --timeout, so try a longer one: {}", self.problem()))
+            }
         }
     }
 

@@ -28,7 +28,7 @@ pub(crate) enum Verdict {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub(crate) struct Difference {
-    /// It is absent if the difference is in the operator's status, or in an error. Their messages name the server.
+    /// It is absent if the difference is in the operator's status, whose message names the server.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub server: Option<String>,
     pub expected: String,
@@ -78,6 +78,7 @@ pub(crate) fn code(error: &Error) -> Option<u32> {
     }
 }
 
+/// One of the command's own statements has failed, perhaps by the login's profile. That says nothing about the feature.
 impl From<Error> for Verdict {
     fn from(error: Error) -> Self {
         let is_forbidden =
@@ -86,8 +87,7 @@ impl From<Error> for Verdict {
             Error::Refused(why) if is_forbidden => {
                 Self::skipped(format!("your login may not do this: {why}"))
             }
-            Error::Refused(why) => Self::failed("no error", why),
-            Error::Unavailable(why) => Self::unknown(why),
+            Error::Refused(why) | Error::Unavailable(why) => Self::unknown(why),
             Error::Elsewhere => Self::unknown(ELSEWHERE),
         }
     }

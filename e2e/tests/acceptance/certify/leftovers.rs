@@ -77,3 +77,30 @@ pub async fn repeated(s: &mut Stage) -> Result<()> {
     expect("Drifted and ExpiryBlocked", &alerts, &[Some(json!("False")), None])?;
     certifier.has_left_nothing(s).await
 }
+
+/// A user's table is never dropped or replaced, whatever its name. A login that could not clean up creates nothing.
+pub async fn other_tables(s: &mut Stage) -> Result<()> {
+    let (certifier, db) = (Certifier::bare(s).await?, &s.database);
+    let sql = async |sql: String| s.env.cluster.sql(0, &sql).await;
+    let names = ["publication_certify_second", "publication_certify_first__old"];
+    for name in names {
+        sql(format!("CREATE TABLE {db}.{name} ENGINE = MergeTree ORDER BY id AS SELECT number AS id, id AS value FROM numbers(77)")).await?;
+    }
+    certifier.run(s, &["--only", "view"], 0).await?;
+    ends(certifier.start(s, &["--only", "first,second"])?, 3, "did not create their tables").await?;
+    expect(
+        "the older report",
+        &std::fs::read_to_string(&certifier.report).context("the report")?.as_str(),
+        &"",
+    )?;
+    for name in names {
+        expect(name, &sql(format!("SELECT count() FROM {db}.{name}")).await?.trim(), &"77")?;
+        sql(format!("DROP TABLE {db}.{name}")).await?;
+    }
+
+    sql("ALTER USER author SETTINGS force_primary_key = 1, insert_quorum = 3".to_owned()).await?;
+    says(&certifier.run(s, &["--only", "second"], 3).await?, "second", "INSERT INTO")?;
+    sql(format!("REVOKE DROP TABLE ON {db}.* FROM author")).await?;
+    ends(certifier.start(s, &[])?, 3, "DROP TABLE").await?;
+    certifier.has_left_nothing(s).await
+}

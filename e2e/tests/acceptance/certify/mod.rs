@@ -28,6 +28,7 @@ pub const AREA: &[&[Case]] = &[&[
     case("certify_skips_what_is_not_set_up", ONE_SERVER, |s| Box::pin(passing::not_set_up(s))),
     case("certify_skips_a_dictionary_without_a_login", ONE_SERVER, |s| Box::pin(passing::no_default_user(s))),
     case("certify_skips_rebuilds_that_hold_writers", ONE_SERVER, |s| Box::pin(passing::held_writers(s))),
+    case("certify_leaves_other_tables_alone", ONE_SERVER, |s| Box::pin(leftovers::other_tables(s))),
     case("certify_leaves_nothing_when_killed", 2, |s| Box::pin(leftovers::killed(s))),
     case("certify_leaves_nothing_when_interrupted", 2, |s| Box::pin(leftovers::interrupted(s))),
     case("certify_leaves_nothing_for_an_alert", ONE_SERVER, |s| Box::pin(leftovers::repeated(s))),

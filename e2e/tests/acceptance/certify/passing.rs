@@ -74,7 +74,7 @@ pub async fn not_set_up(s: &mut Stage) -> Result<()> {
     for (feature, reason) in [
         ("partitions", "ALTER DELETE"),
         ("materialized-view", "accept.dependents"),
-        ("dictionary", "CREATE DICTIONARY"),
+        ("dictionary", "DROP DICTIONARY"),
         ("later-write", "targetWrites"),
         ("rebuild", "rebuildUser"),
     ] {
