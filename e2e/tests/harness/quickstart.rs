@@ -76,6 +76,7 @@ impl Reader {
             .replace("secure: true", "secure: false")
             // Nobody is here to answer a question.
             .replace(" --apply", " --apply --yes")
+            .replace("operator certify", "operator certify --yes")
             .replace("operator reclaim", "operator reclaim --yes");
         // A busy machine needs a longer pause.
         for task in ["operator rebuild", "operator backfill", "operator rebalance", "operator replicate"] {
