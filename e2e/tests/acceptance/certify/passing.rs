@@ -16,9 +16,9 @@ pub async fn everything(s: &mut Stage, skipped: &[&str]) -> Result<()> {
     expect("what is skipped", &with_result(&report, "Skipped").as_slice(), &skipped)?;
     expect("how many have passed", &with_result(&report, "Passed").len(), &(15 - skipped.len()))?;
     certifier.has_left_nothing(s).await?;
-    // The other servers log an insert of their own, and the first one its share of the statement.
+    // 24.8 does not list the table of an INSERT INTO FUNCTION in the log's column `tables`.
     for member in &s.env.cluster.members {
-        let into = format!("has(tables, '{}.publication_certify_rebuild')", s.database);
+        let into = format!("query LIKE '%{}%publication_certify_rebuild%'", s.database);
         let inserts = member.logged(&format!("query_kind = 'Insert' AND user = 'author' AND {into}")).await?;
         expect("each server has got inserts during the rebuild", &(inserts.len() > 2), &true)?;
     }
