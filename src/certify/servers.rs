@@ -47,7 +47,7 @@ impl Servers {
     pub(crate) async fn survey(session: Session, database: &str, target: &Target) -> Result<Self> {
         let mut servers = Self {
             session,
-            cluster: target.cluster().to_owned(),
+            cluster: target.cluster.clone(),
             database: database.to_owned(),
             on_cluster: target.on_cluster(),
             all: Vec::new(),
