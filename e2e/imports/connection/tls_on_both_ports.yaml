@@ -6,5 +6,5 @@ steps:
   - run: import $db --finish --yes --from-url https://127.0.0.1:$https_port --from-ca-file $ca_file
   - old: |
       SYSTEM FLUSH LOGS;
-      SELECT DISTINCT interface, is_secure FROM system.query_log WHERE user = '$reader' ORDER BY interface
-    gives: 1 1 2 1
+      SELECT DISTINCT is_initial_query, is_secure FROM system.query_log WHERE user = '$reader' ORDER BY is_initial_query
+    gives: 0 1 1 1

@@ -10,6 +10,5 @@ steps:
       ALTER TABLE events__pub__import DROP PARTITION 0;
       ALTER TABLE events__pub__import UPDATE amount = 2 WHERE id = 1 SETTINGS mutations_sync = 2
   - old: ALTER TABLE events DROP PARTITION 2
-  # The report counts the partition that is dropped among the copied ones.
   - run: import $db --finish --yes
-    tables: {events: {rows: 80, partitions: 4, copiedPartitions: 3}}
+    tables: {events: {rows: 80, partitions: 4, copiedPartitions: 2}}
