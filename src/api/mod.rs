@@ -60,6 +60,9 @@ pub(crate) const COPIED_FROM_ANNOTATION: &str = "clickhouse.dpone.dev/copied-fro
 /// Annotation on a `ClusterPublication`: the rows that the whole table will have, as `publish` counted them.
 pub(crate) const TABLE_ROWS_ANNOTATION: &str = "clickhouse.dpone.dev/table-rows";
 
+/// The candidates of `import` have this in their names.
+pub(crate) const IMPORT_INFIX: &str = "__pub_import_";
+
 /// `import` puts this on a publication. It is a digest of the source table's last writes.
 pub(crate) const IMPORTED_FROM_ANNOTATION: &str = "clickhouse.dpone.dev/imported-from";
 

@@ -2,7 +2,7 @@
 
 use super::assemble::{Seen, Wanted};
 use super::checks;
-use crate::api::PlanMode;
+use crate::api::{IMPORT_INFIX, PlanMode};
 use crate::clickhouse::{Authority, MemberCatalog};
 use crate::cluster_access::checks::Runner;
 use crate::cluster_access::owner;
@@ -120,7 +120,10 @@ impl Examiner {
         match &mut read {
             Read::Database(ask) => ask.entries = LogEntries::Unfinished,
             Read::Preflight(ask) => {
-                ask.backlog = self.mode != PlanMode::BeforeLoad && self.facts.database.is_none();
+                // An import plans hundreds of tables, and has just filled the queue itself.
+                let is_import = self.intent.names.candidate.contains(IMPORT_INFIX);
+                ask.backlog =
+                    self.mode != PlanMode::BeforeLoad && !is_import && self.facts.database.is_none();
                 let activity = self.facts.activity.insert(catalog.activity().await);
                 // One note for each endpoint, as for every other read.
                 for (endpoint, failure) in activity.failures.drain(..) {

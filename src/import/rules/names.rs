@@ -1,6 +1,6 @@
 //! The names that an import gives to its tables.
 
-use publication_protocol::types::identity::CANDIDATE_INFIX;
+use crate::api::IMPORT_INFIX;
 
 /// No publication accepts a name with this suffix, and `prune` does not take it for a candidate's.
 const WORKING_SUFFIX: &str = "__pub__import";
@@ -17,12 +17,12 @@ pub(in crate::import) fn of_working(name: &str) -> Option<&str> {
 
 /// The name repeats the start of the working table's UUID, because after an EXCHANGE it belongs to the old table.
 pub(in crate::import) fn candidate(table: &str, uuid: &str, random: u32) -> String {
-    format!("{table}{CANDIDATE_INFIX}import_{uuid:.UUID_DIGITS$}{random:08x}")
+    format!("{table}{IMPORT_INFIX}{uuid:.UUID_DIGITS$}{random:08x}")
 }
 
 /// Gives the table whose working table was renamed to this candidate.
 pub(in crate::import) fn of_candidate<'a>(name: &'a str, uuid: &str) -> Option<&'a str> {
-    Some(name.rsplit_once(&format!("{CANDIDATE_INFIX}import_{uuid:.UUID_DIGITS$}"))?.0)
+    Some(name.rsplit_once(&format!("{IMPORT_INFIX}{uuid:.UUID_DIGITS$}"))?.0)
 }
 
 #[cfg(test)]
