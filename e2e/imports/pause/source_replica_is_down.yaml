@@ -9,3 +9,5 @@ steps:
     exit: [3]
   - new_each: SELECT count() FROM events
     gives: 0
+  - restart: old_2
+  - run: import $db --finish --yes
