@@ -126,10 +126,18 @@ fn files_of_the_rebuild_import_only_earlier_ones() {
 
 #[test]
 fn decisions_of_the_rebuild_import_only_earlier_ones() {
-    let order = "risk block_numbers column query expression aggregates side narrow_sum mapping filter dictionaries redesign query_log kafka \
-                 refresh inserts writers workload threads unit chunk memory tails sources division identity criteria sharding copies feed \
-                 history method lookup changes replay bulk expiry storage crowding backfill rebalance replicate";
+    let order = "risk table candidate writers chunks comparison method changes space variants";
     assert_order("protocol/src/rebuild", "crate::rebuild::", &Vec::from_iter(order.split(' ')));
+    for (folder, order) in [
+        ("table", "block_numbers column query expression aggregates side narrow_sum"),
+        ("candidate", "mapping filter dictionaries redesign"),
+        ("chunks", "threads unit chunk memory tails sources"),
+        ("comparison", "division identity criteria"),
+        ("space", "storage crowding"),
+    ] {
+        let (files, path) = (format!("protocol/src/rebuild/{folder}"), format!("crate::rebuild::{folder}::"));
+        assert_order(&files, &path, &Vec::from_iter(order.split(' ')));
+    }
 }
 
 #[test]

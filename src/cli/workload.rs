@@ -2,7 +2,7 @@
 
 use super::grant_statement::{Reason, Statement};
 use crate::api::ExtendedCluster;
-use publication_protocol::rebuild::workload::{Scheduler, WORKLOAD_RIGHTS};
+use publication_protocol::rebuild::writers::workload::{Scheduler, WORKLOAD_RIGHTS};
 use publication_protocol::sql::quoting::identifier;
 use publication_protocol::types::rule::Rule;
 use std::collections::BTreeSet;
@@ -121,7 +121,7 @@ pub(super) fn missing(servers: &[Scheduler], name: &str, on_cluster: &str) -> Re
 #[cfg(test)]
 mod tests {
     use super::*;
-    use publication_protocol::rebuild::workload::Workload;
+    use publication_protocol::rebuild::writers::workload::Workload;
 
     #[test]
     fn of_several_roots_the_own_one_is_taken() {

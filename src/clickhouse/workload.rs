@@ -7,7 +7,7 @@ use super::transport::Endpoint;
 use super::transport::connection::Connection;
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::unread::read_failure;
-use publication_protocol::rebuild::workload::{Scheduler, Traffic};
+use publication_protocol::rebuild::writers::workload::{Scheduler, Traffic};
 use publication_protocol::types::finding::Finding;
 
 /// What one server has, without anything about the operator's users.

@@ -15,7 +15,7 @@ use kube::runtime::reflector::ObjectRef;
 use kube::{Client, ResourceExt};
 use publication_protocol::driver::ports::ControlTable;
 use publication_protocol::driver::rebuild::{Readiness, Request, Wish};
-use publication_protocol::rebuild::redesign::Redesign;
+use publication_protocol::rebuild::candidate::redesign::Redesign;
 use publication_protocol::rebuild::risk::Risk;
 use publication_protocol::record::Owner;
 use publication_protocol::record::rebuild::{Rebuild, Variant};

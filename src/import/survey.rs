@@ -12,7 +12,7 @@ use super::{Import, Result, each, quiet};
 use crate::diff::Readable;
 use crate::loader::Error::Refused;
 use crate::presentation::text::size;
-use publication_protocol::rebuild::redesign::deduplication::PLAIN_WINDOW;
+use publication_protocol::rebuild::candidate::redesign::deduplication::PLAIN_WINDOW;
 use publication_protocol::sql::lexer::has_name;
 use publication_protocol::types::identity::Names;
 use serde::Deserialize;

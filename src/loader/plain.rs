@@ -2,7 +2,7 @@
 
 use super::{Error, Result, Session, Target};
 use crate::clickhouse::rebuild::listed_tables;
-use publication_protocol::rebuild::replicate::separate::{self, Listed, Separate};
+use publication_protocol::rebuild::variants::replicate::separate::{self, Listed, Separate};
 use publication_protocol::types::identity::is_derived;
 use std::collections::BTreeMap;
 

@@ -3,8 +3,8 @@
 use super::definition::Definition;
 use super::{Error, Result, Session, Target};
 use publication_protocol::observation::rebuild::Table;
-use publication_protocol::rebuild::redesign::difference::{alter_instead, difference};
-use publication_protocol::rebuild::redesign::{Field, Redesign, Refusal};
+use publication_protocol::rebuild::candidate::redesign::difference::{alter_instead, difference};
+use publication_protocol::rebuild::candidate::redesign::{Field, Redesign, Refusal};
 use publication_protocol::sql::engine::Engine;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::literal;

@@ -7,11 +7,11 @@ use super::task::{TWO_SHARDS, Task, shard_of_server};
 use crate::support::build::OLD;
 use crate::support::world::Inner;
 use publication_protocol::driver::rebuild::port::{Comparison, Question, Reading, Tally};
-use publication_protocol::rebuild::chunk::{Across, Chunk, Ranges};
-use publication_protocol::rebuild::criteria::LAST_HOUR;
-use publication_protocol::rebuild::division::Keys;
-use publication_protocol::rebuild::history::Loss;
+use publication_protocol::rebuild::chunks::chunk::{Across, Chunk, Ranges};
+use publication_protocol::rebuild::comparison::criteria::LAST_HOUR;
+use publication_protocol::rebuild::comparison::division::Keys;
 use publication_protocol::rebuild::method::Method;
+use publication_protocol::rebuild::method::history::Loss;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::types::server_error::{
     ALL_CONNECTION_TRIES_FAILED, QUERY_CACHE_USED_WITH_NONDETERMINISTIC_FUNCTIONS,

@@ -8,7 +8,7 @@ use crate::support::build::OLD;
 use crate::support::world::Inner;
 use publication_protocol::authority::local::LocalOutcome;
 use publication_protocol::driver::rebuild::port::{Change, Order, Statement};
-use publication_protocol::rebuild::chunk::Chunk;
+use publication_protocol::rebuild::chunks::chunk::Chunk;
 use publication_protocol::rebuild::method::Method;
 use publication_protocol::sql::marks::Mark;
 use publication_protocol::sql::parse::TableName;

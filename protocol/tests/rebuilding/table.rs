@@ -4,7 +4,7 @@ use super::task::{SOURCE, Task, shard_of_server};
 use crate::support::build::{NEW, OLD};
 use publication_protocol::driver::rebuild::port::Deletion;
 use publication_protocol::observation::mutation::Mutation;
-use publication_protocol::rebuild::chunk::{Chunk, Ranges};
+use publication_protocol::rebuild::chunks::chunk::{Chunk, Ranges};
 use publication_protocol::sql::marks::Mark;
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};

@@ -1,7 +1,7 @@
 //! The workload that all clients are in, on one server.
 
 use crate::support::facts::granted;
-use publication_protocol::rebuild::workload::{Occupant, Scheduler, Traffic, Workload};
+use publication_protocol::rebuild::writers::workload::{Occupant, Scheduler, Traffic, Workload};
 
 pub const WORKLOAD: &str = "writers";
 const LIMITS: &str = "max_concurrent_queries = 9, max_queries_per_second = 9, max_burst_queries = 9";

@@ -6,7 +6,7 @@ use crate::clickhouse::Connection;
 use crate::clickhouse::rebuild::Servers;
 use crate::presentation::note::{Level, Note};
 use publication_protocol::observation::inventory::Inventory;
-use publication_protocol::rebuild::replicate::separate::{self, Reason, Separate};
+use publication_protocol::rebuild::variants::replicate::separate::{self, Reason, Separate};
 use publication_protocol::types::rule::Rule;
 use std::sync::Arc;
 

@@ -7,7 +7,7 @@ use crate::clickhouse::workload::schedulers;
 use crate::cluster_access::credentials::{Asker, connect_rebuild_user};
 use crate::presentation::note::{Level, Note};
 use kube::Client;
-use publication_protocol::rebuild::workload::{Scheduler, Workload};
+use publication_protocol::rebuild::writers::workload::{Scheduler, Workload};
 use publication_protocol::types::rule::Rule;
 
 const CHECK: &str = "waiting writers";

@@ -12,7 +12,7 @@ use crate::cli::publish::Place;
 use crate::cli::submit::Kube;
 use crate::cli::target::{has_ended, qualified, reference};
 use crate::cli::{clusters, confirm};
-use publication_protocol::rebuild::replicate::separate::{Reason, Separate};
+use publication_protocol::rebuild::variants::replicate::separate::{Reason, Separate};
 use std::io::stderr;
 
 /// No command can replicate such tables, so they are only named.

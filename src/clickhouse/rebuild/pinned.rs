@@ -4,8 +4,8 @@ use crate::clickhouse::ddl::partitions::FLATTEN;
 use crate::clickhouse::transport::heartbeat;
 use crate::clickhouse::transport::settings::{NO_CONDITION_CACHE, PLAIN_ANSWERS};
 use publication_protocol::driver::rebuild::port::{Effort, NewTable};
-use publication_protocol::rebuild::chunk::Chunk;
-use publication_protocol::rebuild::memory::{BLOCK, Writing};
+use publication_protocol::rebuild::chunks::chunk::Chunk;
+use publication_protocol::rebuild::chunks::memory::{BLOCK, Writing};
 use publication_protocol::rebuild::method::Method;
 use publication_protocol::types::identity::ServerUuid;
 

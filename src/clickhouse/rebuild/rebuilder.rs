@@ -15,9 +15,9 @@ use publication_protocol::driver::rebuild::port::{
 };
 use publication_protocol::observation::failure::{ReadFailure, Silence};
 use publication_protocol::observation::rebuild::Both;
-use publication_protocol::rebuild::column::Column;
+use publication_protocol::rebuild::chunks::threads::Allowance;
 use publication_protocol::rebuild::method::Method;
-use publication_protocol::rebuild::threads::Allowance;
+use publication_protocol::rebuild::table::column::Column;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::types::identity::{Names, ServerUuid};
 use publication_protocol::types::server_error::*;

@@ -6,7 +6,7 @@ use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::rebuild::Both;
-use publication_protocol::rebuild::storage::{Storage, Volume};
+use publication_protocol::rebuild::space::storage::{Storage, Volume};
 use publication_protocol::types::identity::{Names, ServerUuid};
 use serde::Deserialize;
 use std::collections::BTreeMap;

@@ -10,7 +10,7 @@ use futures::future::try_join_all;
 use publication_protocol::admission::preflight::Definition;
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::unread::read_failure;
-use publication_protocol::rebuild::replicate::readers::Configuration;
+use publication_protocol::rebuild::variants::replicate::readers::Configuration;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::types::finding::Finding;
 use publication_protocol::types::identity::ServerUuid;

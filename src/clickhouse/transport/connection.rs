@@ -12,7 +12,7 @@ use futures::future::join_all;
 use publication_protocol::authority::refusal::ErrorResponse;
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::inventory::{ClusterRow, accept_internal_replication_off};
-use publication_protocol::rebuild::redesign::clue::Clue;
+use publication_protocol::rebuild::candidate::redesign::clue::Clue;
 use publication_protocol::types::identity::ServerUuid;
 use std::collections::BTreeMap;
 use std::fmt;

@@ -37,7 +37,7 @@ use pace::Pace;
 use plain_answers::{Pins, PlainAnswers};
 use publication_protocol::authority::refusal::ErrorResponse;
 use publication_protocol::observation::failure::{ReadFailure, Silence};
-use publication_protocol::rebuild::redesign::clue::Clue;
+use publication_protocol::rebuild::candidate::redesign::clue::Clue;
 use silence::{silence, without_exception};
 use std::fmt;
 use std::sync::{Mutex, PoisonError};

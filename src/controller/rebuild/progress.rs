@@ -6,7 +6,7 @@ use crate::api::{
 };
 use crate::kubernetes::conditions::cut;
 use publication_protocol::driver::rebuild::{Meter, Progress, View};
-use publication_protocol::rebuild::storage::Forecast;
+use publication_protocol::rebuild::space::storage::Forecast;
 use publication_protocol::record::rebuild::Stage;
 
 /// The status must have its new phase and outcome already.

@@ -6,7 +6,7 @@ use super::run::Run;
 use super::settings::set_rates;
 use super::stop::{POLL_MS, Step, waits, within};
 use crate::observation::rebuild::Server;
-use crate::rebuild::workload::{Occupant, SET_UP, Traffic, Workload, closed_rate, unusable};
+use crate::rebuild::writers::workload::{Occupant, SET_UP, Traffic, Workload, closed_rate, unusable};
 use crate::record::rebuild::Rate;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;

@@ -13,15 +13,17 @@ use crate::driver::examination::admission_ask;
 use crate::driver::intent::invariant;
 use crate::driver::ports::Catalog;
 use crate::observation::rebuild::{Server, SnapshotRequest, Table, TableSnapshot};
-use crate::rebuild::copies::Copies;
-use crate::rebuild::method::Method;
-use crate::rebuild::redesign::difference::{difference, own_elements};
-use crate::rebuild::redesign::limits::{
+use crate::rebuild::candidate::redesign::difference::{difference, own_elements};
+use crate::rebuild::candidate::redesign::limits::{
     OWN_CANDIDATE, check_keys, check_origin, check_settings, new_functions,
 };
-use crate::rebuild::redesign::{Redesign, Refusal, invalid, shape_of};
-use crate::rebuild::replicate::definition::check_copies;
-use crate::rebuild::replicate::obstacles::{check_database, check_keeper_paths, check_not_refreshable};
+use crate::rebuild::candidate::redesign::{Redesign, Refusal, invalid, shape_of};
+use crate::rebuild::method::Method;
+use crate::rebuild::method::copies::Copies;
+use crate::rebuild::variants::replicate::definition::check_copies;
+use crate::rebuild::variants::replicate::obstacles::{
+    check_database, check_keeper_paths, check_not_refreshable,
+};
 use crate::record::rebuild::{Creation, Rebuild, Variant};
 use crate::sql::engine::Engine;
 use crate::sql::parse::TableName;

@@ -3,7 +3,7 @@
 use super::port::{Question, RebuildPort};
 use super::reader::Reader;
 use crate::observation::rebuild::Server;
-use crate::rebuild::dictionaries::has_contents;
+use crate::rebuild::candidate::dictionaries::has_contents;
 use crate::rebuild::method::Method;
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;

@@ -101,7 +101,7 @@ pub use request::{Readiness, Request, Wish};
 pub use start::plan;
 pub use view::View;
 
-use crate::rebuild::filter;
+use crate::rebuild::candidate::filter;
 use crate::record::rebuild::{Ending, Rebuild, Stage};
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};

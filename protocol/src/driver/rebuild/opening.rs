@@ -4,7 +4,7 @@ use super::port::RebuildPort;
 use super::run::Run;
 use super::stop::Step;
 use crate::observation::rebuild::{Server, SnapshotRequest, TableSnapshot};
-use crate::rebuild::workload::Workload;
+use crate::rebuild::writers::workload::Workload;
 use crate::record::rebuild::Rate;
 use crate::sql::marks::Mark;
 use crate::types::finding::Finding;

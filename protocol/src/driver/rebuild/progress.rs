@@ -1,6 +1,6 @@
 //! How far the scan, the copy and the comparison have come, and how long they will take. No decision depends on it.
 
-use crate::rebuild::chunk::scaled;
+use crate::rebuild::chunks::chunk::scaled;
 
 /// A rate is measured over one to two such periods, or else over the last statements.
 const PERIOD_MS: u64 = 60_000;

@@ -7,7 +7,7 @@ use crate::driver::ports::Catalog;
 use crate::observation::rebuild::{SnapshotRequest, TableSnapshot};
 use crate::rebuild::changes::{void, void_all};
 use crate::rebuild::method::Method;
-use crate::rebuild::query_log::{Seen, Writer};
+use crate::rebuild::writers::query_log::{Seen, Writer};
 use crate::record::rebuild::{Group, Rebuild};
 use crate::sql::parse::TableName;
 use crate::types::finding::Finding;

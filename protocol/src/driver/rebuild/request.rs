@@ -2,8 +2,8 @@
 
 use super::stop::waits;
 use crate::admission::preflight::rights::DatabaseScope;
+use crate::rebuild::candidate::redesign::Redesign;
 use crate::rebuild::method::Terms;
-use crate::rebuild::redesign::Redesign;
 use crate::rebuild::risk::Risk;
 use crate::record::Owner;
 use crate::record::rebuild::Variant;

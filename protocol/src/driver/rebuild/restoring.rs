@@ -3,7 +3,7 @@
 use super::fate::Fate;
 use super::settings::Change;
 use crate::observation::rebuild::{Server, Table, TableSnapshot};
-use crate::rebuild::block_numbers;
+use crate::rebuild::table::block_numbers;
 use crate::record::rebuild::{Ending, Rebuild, Stage, Variant};
 use crate::sql::marks::Mark;
 

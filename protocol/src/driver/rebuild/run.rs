@@ -6,7 +6,8 @@ use super::request::Request;
 use super::stop::Step;
 use super::view::View;
 use crate::observation::rebuild::TableSnapshot;
-use crate::rebuild::{bulk, sources};
+use crate::rebuild::changes::bulk;
+use crate::rebuild::chunks::sources;
 use crate::record::rebuild::{Rebuild, Stage};
 
 /// A pass that has the record.

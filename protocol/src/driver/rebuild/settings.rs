@@ -7,7 +7,7 @@ use super::stop::Step;
 use crate::authority::local::LocalOutcome;
 use crate::driver::intent::invariant;
 use crate::observation::rebuild::{Server, Table};
-use crate::rebuild::workload::Workload;
+use crate::rebuild::writers::workload::Workload;
 use crate::record::rebuild::Rate;
 use crate::sql::marks::Mark;
 use crate::types::limits::DISPATCH_PERMIT_MS_MAX;

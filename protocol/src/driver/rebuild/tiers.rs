@@ -5,7 +5,7 @@ use super::port::{Question, RebuildPort};
 use super::reader::Reader;
 use crate::observation::rebuild::Both;
 use crate::rebuild::changes::Partitions;
-use crate::rebuild::storage::Storage;
+use crate::rebuild::space::storage::Storage;
 use crate::types::identity::ServerUuid;
 use crate::types::server_error::QueryError;
 use std::collections::BTreeMap;

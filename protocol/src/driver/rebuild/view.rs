@@ -2,8 +2,8 @@
 
 use super::progress::Progress;
 use crate::observation::rebuild::{Both, TableSnapshot};
-use crate::rebuild::chunk::scaled;
-use crate::rebuild::storage::Forecast;
+use crate::rebuild::chunks::chunk::scaled;
+use crate::rebuild::space::storage::Forecast;
 use crate::record::rebuild::Rebuild;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;

@@ -6,11 +6,11 @@ use super::keys::list;
 use super::shards::taken_rows;
 use crate::clickhouse::sql::{literal, literals, table};
 use publication_protocol::observation::parts::Ends;
-use publication_protocol::rebuild::chunk::{Chunk, Ranges, Slice};
-use publication_protocol::rebuild::feed::Feed;
+use publication_protocol::rebuild::chunks::chunk::{Chunk, Ranges, Slice};
+use publication_protocol::rebuild::chunks::unit::Unit;
 use publication_protocol::rebuild::method::Method;
-use publication_protocol::rebuild::side::{Family, Side};
-use publication_protocol::rebuild::unit::Unit;
+use publication_protocol::rebuild::method::feed::Feed;
+use publication_protocol::rebuild::table::side::{Family, Side};
 use publication_protocol::sql::parse::TableName;
 use std::ops::Range;
 

@@ -4,9 +4,9 @@ use super::blocks::{KEEPS_OFFSETS, WITH_DELETED_ROWS};
 use super::hashes::{key_values, of_columns};
 use crate::clickhouse::sql::preflight::uses_tables;
 use crate::clickhouse::sql::{Inner, OWN_DATABASES, has_engine, literal, literals};
+use publication_protocol::rebuild::candidate::redesign::deduplication::PLAIN_WINDOW;
 use publication_protocol::rebuild::method::Method;
-use publication_protocol::rebuild::redesign::deduplication::PLAIN_WINDOW;
-use publication_protocol::rebuild::replicate::shared::{Probe, RUN_ROWS, Sameness};
+use publication_protocol::rebuild::variants::replicate::shared::{Probe, RUN_ROWS, Sameness};
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::identifier;
 

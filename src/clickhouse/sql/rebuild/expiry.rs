@@ -3,7 +3,7 @@
 use super::filter::is_copied;
 use crate::clickhouse::sql::table;
 use publication_protocol::rebuild::method::Method;
-use publication_protocol::rebuild::side::Expiry;
+use publication_protocol::rebuild::table::side::Expiry;
 
 /// The condition for the rows that a rule ever deletes. A deadline of 0 means never, and a DateTime ends in 2106.
 pub(super) fn applies(Expiry { at, condition }: &Expiry) -> String {

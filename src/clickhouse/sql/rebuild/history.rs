@@ -7,10 +7,10 @@ use super::keys::{Rows, list, lists};
 use super::shards::{end_of_partition, on_all};
 use crate::clickhouse::sql::{literals, table};
 use publication_protocol::observation::rebuild::Both;
-use publication_protocol::rebuild::chunk::{Across, Ranges};
-use publication_protocol::rebuild::division::Keys;
-use publication_protocol::rebuild::history::{History, Loss, Total};
+use publication_protocol::rebuild::chunks::chunk::{Across, Ranges};
+use publication_protocol::rebuild::comparison::division::Keys;
 use publication_protocol::rebuild::method::Method;
+use publication_protocol::rebuild::method::history::{History, Loss, Total};
 use std::ops::Range;
 
 /// A row that expires this soon may be gone from one of the tables.

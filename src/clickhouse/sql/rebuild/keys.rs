@@ -8,12 +8,12 @@ use super::rows::FOUND;
 use super::shards::{arrives_last, belongs_to, end_of_partition, everywhere};
 use crate::clickhouse::sql::table;
 use publication_protocol::observation::rebuild::Both;
-use publication_protocol::rebuild::chunk::{ByShard, Chunk, Ranges};
-use publication_protocol::rebuild::division::Keys;
-use publication_protocol::rebuild::identity::{Scan, Value};
+use publication_protocol::rebuild::chunks::chunk::{ByShard, Chunk, Ranges};
+use publication_protocol::rebuild::chunks::unit::Unit;
+use publication_protocol::rebuild::comparison::division::Keys;
+use publication_protocol::rebuild::comparison::identity::{Scan, Value};
 use publication_protocol::rebuild::method::Method;
-use publication_protocol::rebuild::narrow_sum::NarrowSum;
-use publication_protocol::rebuild::unit::Unit;
+use publication_protocol::rebuild::table::narrow_sum::NarrowSum;
 
 pub(super) fn scan(method: &Method, scan: &Scan, ranges: &Ranges, ends: &ByShard, keys: &Keys) -> String {
     let (faults, settings) = faults(method, scan, ranges, ends, keys, &copied_rows(method, ranges));

@@ -6,11 +6,11 @@ use super::rows::FOUND;
 use super::shards::end_of_partition;
 use crate::clickhouse::sql::table;
 use publication_protocol::observation::parts::Ends;
-use publication_protocol::rebuild::chunk::{ByShard, Ranges};
-use publication_protocol::rebuild::division::Keys;
-use publication_protocol::rebuild::lookup::{Lookup, Search};
+use publication_protocol::rebuild::chunks::chunk::{ByShard, Ranges};
+use publication_protocol::rebuild::comparison::division::Keys;
 use publication_protocol::rebuild::method::Method;
-use publication_protocol::rebuild::narrow_sum::NarrowSum;
+use publication_protocol::rebuild::method::lookup::{Lookup, Search};
+use publication_protocol::rebuild::table::narrow_sum::NarrowSum;
 
 /// These say what a row shows about the copied rows of its old key. The highest of a key counts.
 const UNCOPIED: u8 = 0;

@@ -14,11 +14,11 @@ use super::sums::{OldPartition, finalized, readings, stored_rows};
 use crate::clickhouse::sql::{Sql, hashable, identifier, literal};
 use publication_protocol::driver::rebuild::port::Merging;
 use publication_protocol::observation::parts::Ends;
-use publication_protocol::rebuild::criteria::{Aggregate, Content};
-use publication_protocol::rebuild::division::{KeyRange, Keys};
+use publication_protocol::rebuild::chunks::unit::Unit;
+use publication_protocol::rebuild::comparison::criteria::{Aggregate, Content};
+use publication_protocol::rebuild::comparison::division::{KeyRange, Keys};
 use publication_protocol::rebuild::method::Method;
-use publication_protocol::rebuild::side::{Family, Side};
-use publication_protocol::rebuild::unit::Unit;
+use publication_protocol::rebuild::table::side::{Family, Side};
 use publication_protocol::record::rebuild::Variant;
 use publication_protocol::sql::values::canonical;
 

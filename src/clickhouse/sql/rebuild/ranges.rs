@@ -2,7 +2,7 @@
 
 use super::shards::everywhere;
 use crate::clickhouse::sql::{literal, literals};
-use publication_protocol::rebuild::division::{Border, KeyRange};
+use publication_protocol::rebuild::comparison::division::{Border, KeyRange};
 use publication_protocol::rebuild::method::Method;
 use std::collections::BTreeSet;
 

@@ -5,9 +5,9 @@ use super::expiry::applies;
 use super::filter::{is_compared, prewhere};
 use super::hashes::{bits, key_values, landed_hash, of_columns, old_hash};
 use crate::clickhouse::sql::{Sql, hashable, identifier, literals, table};
-use publication_protocol::rebuild::criteria::{Aggregate, Content, LAST_HOUR, hours};
-use publication_protocol::rebuild::feed::Merged;
+use publication_protocol::rebuild::comparison::criteria::{Aggregate, Content, LAST_HOUR, hours};
 use publication_protocol::rebuild::method::Method;
+use publication_protocol::rebuild::method::feed::Merged;
 use publication_protocol::types::identity::ServerUuid;
 use std::ops::Range;
 

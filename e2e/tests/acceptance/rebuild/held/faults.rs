@@ -5,10 +5,11 @@ use super::{
     start, switched, undisturbed, writers,
 };
 use crate::commands::cli::text;
+use crate::rebuild::PAUSED;
+use crate::rebuild::SEALED;
 use crate::rebuild::bed::{LONG, SERVER_DOWN};
 use crate::rebuild::kills::{SECOND_SERVER, Victim, kill_while_held};
 use crate::rebuild::trial::is_selected;
-use crate::rebuild::{PAUSED, SEALED};
 use crate::stage::{Stage, expect};
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::{Error, Result};

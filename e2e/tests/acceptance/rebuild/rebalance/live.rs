@@ -3,7 +3,8 @@
 use crate::commands::cli::{run, text as printed};
 use crate::rebuild::bed::{LONG, NEW, OLD, QUEUED, ROWS, SERVER_DOWN};
 use crate::rebuild::kills::{Step, Tables, Victim, at_each_step, kill_at};
-use crate::rebuild::{on, try_to_revert};
+use crate::rebuild::on;
+use crate::rebuild::try_to_revert;
 use crate::stage::{SOON, SPACE, Stage, expect};
 use publication_e2e::Result;
 use publication_e2e::poll::{Seen, eventually};

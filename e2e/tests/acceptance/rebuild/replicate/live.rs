@@ -1,9 +1,11 @@
 //! Clients insert into `events` on every server, as behind a load balancer.
 
 use super::spec;
+use crate::rebuild::SEALED;
 use crate::rebuild::bed::{LONG, OLD, ROWS, SERVER_DOWN};
 use crate::rebuild::kills::{Step, Tables, Victim, at_each_step, kill_at};
-use crate::rebuild::{SEALED, on, try_to_revert};
+use crate::rebuild::on;
+use crate::rebuild::try_to_revert;
 use crate::stage::{SOON, Stage, expect};
 use publication_e2e::Result;
 use publication_e2e::poll::{Seen, eventually};

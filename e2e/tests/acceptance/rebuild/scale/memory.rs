@@ -3,8 +3,9 @@
 //! One machine cannot replicate so many parts in useful time. So the proxies rewrite the operator's statements, and the servers show
 //! each row of both tables as a part, in a partition that follows from the row's time.
 
+use crate::rebuild::PAUSED;
+use crate::rebuild::on;
 use crate::rebuild::trial::has_outcome;
-use crate::rebuild::{PAUSED, on};
 use crate::stage::{SPACE, Stage, expect};
 use publication_e2e::Result;
 use publication_e2e::error::Context;

@@ -1,7 +1,9 @@
 //! Kafka tables on both replicas feed the target.
 
+use crate::rebuild::NEW_KEY;
+use crate::rebuild::SEALED;
 use crate::rebuild::bed::LONG;
-use crate::rebuild::{NEW_KEY, SEALED, on};
+use crate::rebuild::on;
 use crate::stage::Stage;
 use publication_e2e::cluster::Lane;
 use publication_e2e::kafka::Kafka;

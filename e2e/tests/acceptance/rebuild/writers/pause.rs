@@ -1,9 +1,12 @@
 //! When a pause begins, what it reads, and what people are told of it.
 
 use crate::commands::cli::{run, text};
+use crate::rebuild::NEW_KEY;
+use crate::rebuild::PAUSED;
+use crate::rebuild::SEALED;
 use crate::rebuild::bed::{LONG, ROWS};
+use crate::rebuild::on;
 use crate::rebuild::trial::{Table, has_outcome, play_all};
-use crate::rebuild::{NEW_KEY, PAUSED, SEALED, on};
 use crate::stage::{SOON, SPACE, Stage, expect};
 use publication_e2e::cluster::Lane;
 use publication_e2e::error::Context;

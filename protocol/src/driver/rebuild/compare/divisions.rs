@@ -5,7 +5,7 @@ use super::step::Comparing;
 use crate::driver::rebuild::port::RebuildPort;
 use crate::driver::rebuild::reader::Reader;
 use crate::driver::rebuild::stop::Step;
-use crate::rebuild::division::{Grouping, Keys, common_elements};
+use crate::rebuild::comparison::division::{Grouping, Keys, common_elements};
 use std::collections::BTreeMap;
 
 /// After so many failures for lack of memory, GROUP BY takes the place of FINAL, because it can spill to disk.

@@ -10,7 +10,7 @@ use crate::driver::rebuild::request::Request;
 use crate::observation::mutation::is_only_masked;
 use crate::observation::parts::{Part, Parts};
 use crate::observation::rebuild::{Server, Table};
-use crate::rebuild::chunk::{Size, scaled};
+use crate::rebuild::chunks::chunk::{Size, scaled};
 use crate::record::rebuild::Sum;
 use crate::types::canonical::Digest;
 use crate::types::finding::Finding;

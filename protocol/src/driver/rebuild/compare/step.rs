@@ -7,7 +7,7 @@ use crate::driver::rebuild::port::{Effort, RebuildPort};
 use crate::driver::rebuild::run::Run;
 use crate::driver::rebuild::stop::waits;
 use crate::rebuild::changes::Partitions;
-use crate::rebuild::criteria::first_compared_hour;
+use crate::rebuild::comparison::criteria::first_compared_hour;
 use crate::rebuild::method::Method;
 use crate::record::rebuild::Stage;
 use crate::types::finding::Finding;

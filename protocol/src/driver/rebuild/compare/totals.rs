@@ -11,7 +11,7 @@ use crate::driver::rebuild::reader::Reader;
 use crate::driver::rebuild::stop::Step;
 use crate::observation::rebuild::{Both, Table};
 use crate::rebuild::changes::Partitions;
-use crate::rebuild::chunk::uncopied;
+use crate::rebuild::chunks::chunk::uncopied;
 use crate::rebuild::method::Method;
 use crate::record::rebuild::{Compared, Sum};
 use futures_util::future::join_all;

@@ -6,7 +6,7 @@ use super::shortcuts::{FIRST_CHUNK, LARGE_ROWS, lasts};
 use crate::driver::rebuild::port::{Question, RebuildPort};
 use crate::driver::rebuild::stop::{Step, Stop};
 use crate::observation::parts::Ends;
-use crate::rebuild::chunk::{ByShard, Chunk, Limit};
+use crate::rebuild::chunks::chunk::{ByShard, Chunk, Limit};
 use crate::rebuild::risk::Risk;
 use crate::record::rebuild::{Group, Stage};
 

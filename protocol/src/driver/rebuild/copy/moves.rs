@@ -13,7 +13,7 @@ use crate::driver::rebuild::stop::{Step, Stop, waits};
 use crate::driver::rebuild::tiers::Successors;
 use crate::rebuild::changes::Partitions;
 use crate::rebuild::method::Method;
-use crate::rebuild::storage::{Storage, Volume};
+use crate::rebuild::space::storage::{Storage, Volume};
 use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
 use crate::types::rule::Rule;

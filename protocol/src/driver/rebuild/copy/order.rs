@@ -9,9 +9,9 @@ use crate::driver::rebuild::port::{Question, RebuildPort};
 use crate::driver::rebuild::stop::Step;
 use crate::observation::parts::Ends;
 use crate::rebuild::changes::{Partitions, void};
-use crate::rebuild::chunk::{Chunk, Size, uncopied};
+use crate::rebuild::chunks::chunk::{Chunk, Size, uncopied};
+use crate::rebuild::chunks::sources::{MOVING, moving};
 use crate::rebuild::method::Pass;
-use crate::rebuild::sources::{MOVING, moving};
 use futures_util::future::join_all;
 
 /// For each replica group and partition, the first block that cannot be copied yet, because one of its keys still has uncopied

@@ -4,9 +4,9 @@
 use crate::driver::rebuild::failure::{Failure, SEE_THE_LOG, retried};
 use crate::driver::rebuild::port::Effort;
 use crate::observation::rebuild::Server;
-use crate::rebuild::chunk::{Limit, Size, scaled};
+use crate::rebuild::chunks::chunk::{Limit, Size, scaled};
+use crate::rebuild::chunks::threads;
 use crate::rebuild::method::Method;
-use crate::rebuild::threads;
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::rule::Rule;

@@ -9,7 +9,7 @@ use crate::driver::rebuild::query_log::flush;
 use crate::driver::rebuild::reader::Reader;
 use crate::driver::rebuild::stop::waits;
 use crate::observation::parts::{Part, Parts};
-use crate::rebuild::chunk::Chunk;
+use crate::rebuild::chunks::chunk::Chunk;
 use crate::rebuild::method::Method;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;

@@ -13,7 +13,7 @@ use crate::driver::rebuild::run::Run;
 use crate::driver::rebuild::stop::{Step, Stop, waits};
 use crate::observation::parts::{Ends, Parts};
 use crate::observation::rebuild::{Server, TableSnapshot};
-use crate::rebuild::chunk::{ByShard, Chunk, committed};
+use crate::rebuild::chunks::chunk::{ByShard, Chunk, committed};
 use crate::rebuild::method::Method;
 use crate::record::rebuild::{Open, Rebuild};
 use crate::types::finding::Finding;

@@ -9,10 +9,10 @@ use crate::driver::rebuild::reader::Reader;
 use crate::driver::rebuild::request::Request;
 use crate::observation::parts::{Ends, Parts};
 use crate::rebuild::changes::Partitions;
-use crate::rebuild::chunk::{ByShard, Chunk, Ranges};
-use crate::rebuild::division::{Grouping, Keys};
-use crate::rebuild::identity::Scan;
-use crate::rebuild::lookup::Lookup;
+use crate::rebuild::chunks::chunk::{ByShard, Chunk, Ranges};
+use crate::rebuild::comparison::division::{Grouping, Keys};
+use crate::rebuild::comparison::identity::Scan;
+use crate::rebuild::method::lookup::Lookup;
 
 /// With up to this many new rows, a scan keeps their keys in memory.
 const FEW_ROWS: u64 = 1 << 20;

@@ -4,7 +4,7 @@
 use crate::driver::rebuild::port::Tally;
 use crate::observation::parts::Parts;
 use crate::rebuild::changes::Partitions;
-use crate::rebuild::chunk::{Chunk, Size};
+use crate::rebuild::chunks::chunk::{Chunk, Size};
 use crate::rebuild::method::Method;
 use crate::record::rebuild::{Rebuild, Sum};
 use crate::types::canonical::Digest;

@@ -17,7 +17,7 @@ use crate::driver::rebuild::stop::{Step, Stop};
 use crate::observation::parts::Parts;
 use crate::observation::rebuild::Both;
 use crate::rebuild::changes::{is_candidate_intact, set_checkpoint};
-use crate::rebuild::chunk::{Chunk, Ranges, Size, scaled};
+use crate::rebuild::chunks::chunk::{Chunk, Ranges, Size, scaled};
 use crate::rebuild::method::Method;
 use crate::record::rebuild::{Group, Rebuild, Sum};
 use crate::types::code::ErrorCode;

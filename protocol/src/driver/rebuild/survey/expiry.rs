@@ -6,7 +6,7 @@ use crate::driver::rebuild::port::{Question, RebuildPort};
 use crate::driver::rebuild::reader::Reader;
 use crate::driver::rebuild::request::Request;
 use crate::driver::rebuild::stop::waits;
-use crate::rebuild::expiry::keeps_longer;
+use crate::rebuild::changes::expiry::keeps_longer;
 use crate::rebuild::method::Method;
 use crate::rebuild::risk::Risk;
 use crate::types::code::ErrorCode;

@@ -2,7 +2,7 @@
 
 use crate::driver::rebuild::port::{Question, RebuildPort, RowFate};
 use crate::driver::rebuild::reader::Reader;
-use crate::rebuild::chunk::scaled;
+use crate::rebuild::chunks::chunk::scaled;
 use crate::types::server_error::QueryError;
 
 /// The rows of a sample, and those of them that will be lost.

@@ -9,7 +9,7 @@ use crate::driver::rebuild::port::RebuildPort;
 use crate::driver::rebuild::request::Request;
 use crate::observation::rebuild::{SnapshotRequest, TableSnapshot};
 use crate::observation::unread::read_failures;
-use crate::rebuild::sharding::Sharding;
+use crate::rebuild::method::sharding::Sharding;
 use crate::record::rebuild::{Backfilling, Variant};
 use crate::sql::parse::TableName;
 use crate::types::canonical::Digest;

@@ -3,11 +3,11 @@
 
 use crate::admission::preflight::server_settings::{Difference, Settings};
 use crate::driver::rebuild::pair::Pair;
-use crate::rebuild::crowding::check_fetches;
-use crate::rebuild::mapping::Mapping;
+use crate::rebuild::candidate::mapping::Mapping;
 use crate::rebuild::method::Method;
-use crate::rebuild::side::Side;
-use crate::rebuild::storage::Storage;
+use crate::rebuild::space::crowding::check_fetches;
+use crate::rebuild::space::storage::Storage;
+use crate::rebuild::table::side::Side;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;

@@ -6,10 +6,10 @@ use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::RebuildPort;
 use crate::driver::rebuild::query_log::SurveyedLogs;
 use crate::driver::rebuild::request::Request;
-use crate::rebuild::mapping::Mapping;
-use crate::rebuild::query_log::Writer;
-use crate::rebuild::refresh;
-use crate::rebuild::workload::Workload;
+use crate::rebuild::candidate::mapping::Mapping;
+use crate::rebuild::writers::query_log::Writer;
+use crate::rebuild::writers::refresh;
+use crate::rebuild::writers::workload::Workload;
 use crate::rebuild::writers::{
     Effect, Inflow, Profile, Waiting, fires_view, lines, on_refreshable, unaccepted,
 };

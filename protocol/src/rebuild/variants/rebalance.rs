@@ -1,0 +1,138 @@
+//! Checks and plans a rebalance, which copies each row to the shard that a Distributed table selects for it (Y-14).
+
+use crate::observation::rebuild::Both;
+use crate::rebuild::chunks::chunk::scaled;
+use crate::rebuild::chunks::unit::Unit;
+use crate::rebuild::comparison::criteria::Criteria;
+use crate::rebuild::comparison::identity::Scan;
+use crate::rebuild::method::sharding::Sharding;
+use crate::rebuild::method::{Method, Pass};
+use crate::rebuild::space::storage::Storage;
+use crate::rebuild::table::expression::{bare, reads};
+use crate::rebuild::table::side::{Family, Side, Structure};
+use crate::record::rebuild::Variant;
+use crate::sql::parse::TableName;
+use crate::sql::quoting::identifier;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::identity::ServerUuid;
+use crate::types::rule::Rule;
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+pub(crate) fn refused(distributed: &TableName, why: impl std::fmt::Display) -> Finding {
+    let message = format!("rebalance.distributed: {}.{} {why}", distributed.database, distributed.table);
+    Rule::Y14.blocks(ErrorCode::TargetInvalid, message)
+}
+
+impl Sharding {
+    /// Replaces each server's table size in `storage` by the size that it will have after the rebalance: its shard's weighted share of
+    /// the total. `copiers` has one server of each shard.
+    pub(crate) fn share_out(&self, storage: &mut BTreeMap<ServerUuid, Storage>, copiers: &[&ServerUuid]) {
+        let sources = Vec::from_iter(copiers.iter().filter_map(|it| storage.get(it).cloned()));
+        for (server, own) in storage {
+            let Range { start, end } = self.remainders(server);
+            let share = |bytes: u64| scaled(bytes, end - start, self.total_weight());
+            own.target_bytes = share(sources.iter().map(|it| it.target_bytes).sum());
+            for volume in &mut own.volumes {
+                let alike = sources.iter().flat_map(|it| &it.volumes).filter(|it| it.name == volume.name);
+                volume.used.old = share(alike.map(|it| it.used.old).sum());
+            }
+        }
+    }
+
+    /// Why these tables cannot be rebalanced. `forwarded` describes the Distributed table.
+    pub(crate) fn objection(&self, method: &Method, forwarded: &Structure, groups: usize) -> Option<String> {
+        let (mapping, key) = (&method.mapping, self.key.as_deref().unwrap_or("0"));
+        if self.weights.len() < 2 {
+            return Some("has only one shard; add the shard first".into());
+        }
+        if let Some(why) = self.routing_objection(forwarded, groups) {
+            return Some(why);
+        }
+        for column in reads(key, &forwarded.columns) {
+            let copied =
+                mapping.inserted(&column.name).filter(|it| it.is_unchanged() && it.column.is_stored());
+            if copied.is_none_or(|it| it.column.data_type != column.data_type) {
+                return Some(format!(
+                    "shards by {}, and another type or value hashes differently; give it the same type in the Distributed and the local tables, where it must not be an ALIAS",
+                    column.name
+                ));
+            }
+        }
+        let new = &mapping.new;
+        let keeps_keys_together = match new.family {
+            Family::Plain => true,
+            // Readers add up the rows of all shards and partitions, so these engines may also be sharded at random or by the partition
+            // key.
+            Family::Summing | Family::Aggregating => {
+                new.follows_from(key, &[with_hashed_columns(new), new.identity()].concat())
+            }
+            _ => self.key.is_some() && new.follows_from(key, &with_hashed_columns(new)),
+        };
+        if mapping.old.family != new.family || !method.scans.is_empty() || method.unit == Unit::Partition {
+            return Some("is over a table whose engine, keys or version would change too; do that in a separate rebuild".into());
+        }
+        let why = "can send the rows of one key to different shards, where they never merge; shard by columns of the sorting key";
+        (!keeps_keys_together).then(|| why.to_owned())
+    }
+
+    /// Turns `method` into a rebalance.
+    pub(crate) fn extend(self, method: &mut Method, deduplicates: bool) {
+        method.pool_keys(deduplicates);
+        method.variant = Variant::Rebalance(self);
+        if method.mapping.old.family == Family::Collapsing {
+            method.pass = Pass::Staying { after: Box::new(Method { pass: Pass::Moving, ..method.clone() }) };
+            method.scans.clear();
+        }
+    }
+}
+
+impl Method {
+    /// Adds the checks for rows with the same key on different servers, which will merge once they are in one table (Y-11).
+    pub(super) fn pool_keys(&mut self, deduplicates: bool) {
+        let (mapping, new) = (&self.mapping, &self.mapping.new);
+        let identity = Both { old: vec!["_shard_num".to_owned()], new: self.criteria.identity.old.clone() };
+        let version = mapping.on_old(new.version().or(new.sign()).map_or("0", |it| it));
+        match (new.family, deduplicates) {
+            (Family::Plain, _) => {}
+            (Family::Summing | Family::Aggregating, _) => {
+                self.criteria = Criteria::of(mapping, true, true);
+                self.scans.extend(Scan::of_narrow_sums(mapping, identity.clone()));
+                if let Some(names) = new.arbitrary_columns().filter(|_| !deduplicates) {
+                    let old = names.into_iter().map(|it| mapping.on_old(&identifier(it))).collect();
+                    self.scans.push(Scan::Joined { identity: Both { old, ..identity } });
+                }
+            }
+            // The rows of a VersionedCollapsingMergeTree cancel each other in any order.
+            (Family::Replacing, true) | (Family::VersionedCollapsing, _) => {
+                self.criteria.regroups = true;
+                self.scans.push(Scan::Tied { identity, version });
+            }
+            (Family::Replacing, false) => {
+                let warning = "the rebalance fails if an update has gone to another shard than its row, unless you accept Deduplication";
+                self.warnings.push(warning.to_owned());
+                self.scans.push(Scan::Joined { identity });
+            }
+            (Family::Collapsing, _) => {
+                let (mut values, sign) =
+                    (mapping.old.columns.clone(), mapping.old.sign().and_then(|it| bare(it)));
+                values.retain(|it| !deduplicates && it.is_ordinary() && Some(&it.name) != sign.as_ref());
+                self.criteria.regroups = true;
+                self.scans.push(Scan::Unchained { identity, sign: version, values });
+            }
+        }
+    }
+}
+
+/// Gives the sorting key's elements, plus the argument of each element that is a hash of 64 bits or more. Such a hash stands for its
+/// argument, because rows whose hashes collide were never meant to replace each other.
+fn with_hashed_columns(table: &Side) -> Vec<String> {
+    const HASHES: [&str; 7] =
+        ["cityHash64", "farmHash64", "intHash64", "murmurHash3_64", "sipHash64", "sipHash128", "xxHash64"];
+    let hashed = table.sorting_key.iter().filter_map(|element| {
+        let (function, argument) = element.strip_suffix(')')?.split_once('(')?;
+        HASHES.contains(&function.trim()).then(|| argument.trim().to_owned())
+    });
+    hashed.chain(table.sorting_key.iter().cloned()).collect()
+}

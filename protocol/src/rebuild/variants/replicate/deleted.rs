@@ -1,0 +1,32 @@
+//! Refuses a union of ReplacingMergeTree copies that would undo a DELETE. The rows that such copies share merge without harm, but a
+//! row that only one of them has lost comes back from the other, for example from a restored backup (Y-21).
+
+use crate::observation::mutation::Mutation;
+use crate::observation::parts::Parts;
+use crate::rebuild::changes::replay::MUTATIONS_KEPT;
+use crate::rebuild::table::side::Side;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::rule::Rule;
+
+/// A dropped partition, a TRUNCATE, or a DELETE from before a restore leaves no trace.
+pub(crate) const WARNING: &str = "a row that was deleted or dropped on one copy comes back if another copy still has it, such as a restored backup";
+
+/// Fails if this copy, whose shard has the same keys on several copies, may have had a DELETE.
+pub(crate) fn check(server: &str, table: &Side, parts: &Parts, finished: &[Mutation]) -> Result<(), Finding> {
+    let why = if finished.iter().any(Mutation::may_delete) || parts.list.iter().any(|it| it.is_masked) {
+        "has had a DELETE"
+    } else if parts.mutating || parts.has_patches || finished.len() >= MUTATIONS_KEPT {
+        "may have had a DELETE that system.mutations does not list as done"
+    } else if table.cleans_up && table.tombstone().is_some() {
+        "may have had its deleted rows cleaned up"
+    } else {
+        return Ok(());
+    };
+    let message = format!(
+        "target: the copies share keys, and the one on {server} {why}, so the others may bring deleted rows back; once those are gone from all, add RepeatedRows to spec.accept"
+    );
+    Err(Rule::Y21.blocks(ErrorCode::RowCountMismatch, message).remedied(
+        "DELETE on the other copies the rows that are not to come back. If a copy has nothing but a restored backup, empty it instead with ALTER TABLE … DROP PARTITION ALL, which needs no risk.",
+    ))
+}
