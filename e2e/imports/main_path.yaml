@@ -1,9 +1,11 @@
-# A table and its rollup move from a server without Keeper. Only the day that changed is copied again.
+# A table and its rollup move from two replicas. Only the day that changed is copied again.
+# `make test` runs this file, and installs only 25.8.
+source: Replicas
 steps:
   - old: |
-      CREATE TABLE events (id UInt64, day Date, note Nullable(String)) ENGINE = MergeTree PARTITION BY day ORDER BY id;
-      CREATE TABLE daily (day Date, events UInt64) ENGINE = SummingMergeTree ORDER BY day;
-      CREATE MATERIALIZED VIEW to_daily TO daily AS SELECT day, count() AS events FROM events GROUP BY day;
+      CREATE TABLE events $on (id UInt64, day Date, note Nullable(String)) ENGINE = $RMergeTree PARTITION BY day ORDER BY id;
+      CREATE TABLE daily $on (day Date, events UInt64) ENGINE = $RSummingMergeTree ORDER BY day;
+      CREATE MATERIALIZED VIEW to_daily $on TO daily AS SELECT day, count() AS events FROM events GROUP BY day;
       INSERT INTO events SELECT number, toDate('2026-01-01') + number % 3, nullIf(toString(number % 5), '0') FROM numbers(300)
   - run: import $db --dry-run
     json: {result: Planned}
