@@ -1,8 +1,9 @@
-//! B-5: the control table's definition, as a server prints it.
+//! Reads the control table's definition, as a server prints it (B-5).
 
 use crate::clickhouse::sql;
 use publication_protocol::authority::control_table::FacadeTable;
-use publication_protocol::sql::parse::{Token, fingerprint, parenthesised, table_elements, tokenize};
+use publication_protocol::sql::parse::{Token, fingerprint, table_elements, tokenize};
+use publication_protocol::sql::walk::split_parenthesised;
 use publication_protocol::types::identity::RootId;
 
 /// A table with the facade's name and engine.
@@ -50,8 +51,7 @@ fn parts(create_query: &str) -> Option<(String, Vec<Token>)> {
     let elements = fingerprint(&table_elements(create_query)?);
     let tokens = tokenize(create_query)?;
     let list = tokens.iter().position(|token| *token == Token::Symbol('('))?;
-    let inside = parenthesised(tokens.get(list..)?)?.len();
-    Some((elements, tokens.get(list + inside + 2..)?.to_vec()))
+    Some((elements, split_parenthesised(&tokens[list..])?.1.to_vec()))
 }
 
 fn keeper_root(tail: &[Token]) -> Option<String> {

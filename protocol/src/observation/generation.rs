@@ -1,8 +1,9 @@
-//! which generation of a table a name points to.
+//! Tells which generation of a table a name points to.
 
 use crate::sql::distributed::Distributed;
 use crate::sql::marks::Mark;
-use crate::sql::parse::{Token, fingerprint, parenthesised, table_elements, tokenize};
+use crate::sql::parse::{Token, fingerprint, table_elements, tokenize};
+use crate::sql::walk::parenthesised;
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::identity::TableUuid;
 use serde::{Deserialize, Serialize};
@@ -48,18 +49,18 @@ impl GenerationIdentity {
         parts.into_iter().filter(|(_, same)| !same).map(|(part, _)| part).collect()
     }
 
-    /// P-1: false for a plain MergeTree table.
+    /// This is false for a plain MergeTree table (P-1).
     pub fn is_replicated(&self) -> bool {
         !self.zookeeper_path.is_empty()
     }
 
-    /// P-1: whether two members that have these tables are in one replica group.
+    /// Whether two members that have these tables are in one replica group (P-1).
     pub fn replicates_with(&self, other: &Self) -> bool {
         self.is_replicated()
             && (&self.zookeeper_name, &self.zookeeper_path) == (&other.zookeeper_name, &other.zookeeper_path)
     }
 
-    /// J-5: the same table, whatever a server prints for it now.
+    /// Whether both are the same table, whatever a server prints for it now (J-5).
     pub fn same_table(&self, other: &Self) -> bool {
         self.uuid == other.uuid
             && self.zookeeper_name == other.zookeeper_name
@@ -121,7 +122,7 @@ pub enum TableFact {
         identity: GenerationIdentity,
         /// Its replica's name here.
         replica_name: String,
-        /// Macros left in the path argument (`{table}` cannot be renamed, K04).
+        /// Macros left in the path argument (`{table}` cannot be renamed).
         path_macros: Vec<String>,
     },
     /// Something that has no generation identity; says why.
@@ -151,7 +152,7 @@ pub enum NotAGeneration {
     NotInReplicas,
 }
 
-/// P-4: how [`NotAGeneration::Engine`] begins when it names the local table of a Distributed table.
+/// [`NotAGeneration::Engine`] begins like this when it names the local table of a Distributed table (P-4).
 const DISTRIBUTED_OVER: &str = "Distributed table over ";
 
 impl NotAGeneration {
@@ -190,7 +191,7 @@ fn generation(row: &TableRow) -> Result<TableFact, NotAGeneration> {
     }
     let replicated = row.engine.starts_with("Replicated");
     let uuid = TableUuid::parse(&row.uuid).ok_or(NotAGeneration::NoUuid)?;
-    // Y-6: a table stays the same one while a rebuild pauses it.
+    // A table stays the same one while a rebuild pauses it (Y-6).
     let engine_full = Mark::strip(&row.engine_full);
     let engine = match replicated {
         true => EngineFull::parse(&engine_full, &uuid),
@@ -214,7 +215,7 @@ fn generation(row: &TableRow) -> Result<TableFact, NotAGeneration> {
     })
 }
 
-/// A parsed and normalised `engine_full` of the replicated family (K03).
+/// A parsed and normalised `engine_full` of the replicated family.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EngineFull {
     normalised: Vec<Token>,

@@ -1,11 +1,12 @@
-//! Y: what a rebuild reads of its tables on every server.
+//! Describes what a rebuild reads of its tables on every server.
 #![allow(missing_docs)]
 
 use super::failure::ReadFailure;
 use super::parts::Parts;
 use super::unread::read_failures;
 use crate::sql::marks::{Mark, settings};
-use crate::sql::parse::{TableName, Token, fingerprint, render, split_list, table_elements, tokenize};
+use crate::sql::parse::{TableName, Token, fingerprint, render, table_elements, tokenize};
+use crate::sql::walk::split_list;
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::finding::Finding;
 use crate::types::identity::{Names, ServerUuid};

@@ -1,8 +1,9 @@
-//! V-2: the definition of a new replica, from that of an existing one.
+//! Derives the definition of a new replica from that of an existing one (V-2).
 
 use crate::sql::lexer::from_first_bracket;
-use crate::sql::parse::{Token, parenthesised, tokenize};
+use crate::sql::parse::{Token, tokenize};
 use crate::sql::quoting::literal;
+use crate::sql::walk::split_parenthesised;
 use std::collections::BTreeMap;
 
 type Macros = BTreeMap<String, String>;
@@ -40,7 +41,7 @@ pub(super) fn for_replica(
     Ok((format!("{before}{}{after}", pair(REPLICA_MACRO)), own))
 }
 
-/// the same for a server of another shard, where the table must be empty.
+/// Does the same for a server of another shard, where the table must be empty.
 pub(super) fn for_shard(create: &str, from: &Macros, to: &Macros) -> Result<String, &'static str> {
     let body = copyable(create)?;
     match arguments(body) {
@@ -66,7 +67,7 @@ fn copyable(create: &str) -> Result<&str, &'static str> {
 /// The Keeper path and the replica name, as written.
 fn arguments(body: &str) -> Option<(String, String)> {
     let tokens = tokenize(body)?;
-    match tokens.get(parenthesised(&tokens)?.len() + 2..)? {
+    match split_parenthesised(&tokens)?.1 {
         [
             engine,
             _,

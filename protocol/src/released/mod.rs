@@ -36,6 +36,7 @@ pub mod remedies {
 /// Reads ClickHouse text by its grammar: stored DDL, table definitions and engine clauses.
 pub mod sqltext {
     pub use crate::sql::parse::*;
+    pub use crate::sql::walk::parenthesised;
     pub use crate::types::text::printable;
 }
 

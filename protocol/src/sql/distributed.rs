@@ -1,6 +1,7 @@
 //! The engine clause of a Distributed table.
 
-use super::parse::{TableName, Token, parenthesised, split_list, tokenize};
+use super::parse::{TableName, Token, tokenize};
+use super::walk::{name_or_text, parenthesised, split_list, split_parenthesised};
 use std::collections::BTreeMap;
 
 /// The name of the engine.
@@ -26,8 +27,7 @@ impl Distributed {
     pub(crate) fn of_create(create_query: &str) -> Option<Self> {
         let tokens = tokenize(create_query)?;
         let list = tokens.iter().position(|token| *token == Token::Symbol('('))?;
-        let behind = list + parenthesised(&tokens[list..])?.len() + 2;
-        match &tokens[behind..] {
+        match split_parenthesised(&tokens[list..])?.1 {
             [keyword, Token::Symbol('='), engine @ ..] if keyword.is_word("ENGINE") => {
                 Self::of_tokens(engine)
             }
@@ -69,7 +69,7 @@ impl Distributed {
         let (_, rest) = tokens.split_first().filter(|(engine, _)| engine.is_word(ENGINE))?;
         let arguments = split_list(parenthesised(rest)?);
         let name = |at: usize| match *arguments.get(at)? {
-            [Token::Text(name) | Token::Word(name) | Token::Quoted(name)] => Some(name.clone()),
+            [only] => name_or_text(only).map(str::to_owned),
             _ => None,
         };
         Some(Self {

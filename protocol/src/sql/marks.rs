@@ -1,8 +1,9 @@
-//! Y-2, Y-4: the table settings that a rebuild sets for a while.
+//! The table settings that a rebuild sets for a while (Y-2, Y-4).
 //!
 //! Their values are written as strings, which ClickHouse accepts and prints unchanged. That tells them from a user's own.
 
-use super::parse::{Token, render, split_list, tokenize};
+use super::parse::{Token, render, tokenize};
+use super::walk::split_list;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

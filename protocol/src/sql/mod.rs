@@ -13,4 +13,6 @@ pub(crate) mod refreshable;
 pub mod shape;
 pub(crate) mod sharding_key;
 pub mod values;
+pub mod varying;
+pub mod walk;
 pub(crate) mod zone;

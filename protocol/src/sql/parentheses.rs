@@ -1,6 +1,7 @@
-//! Newer servers print the parentheses that the author wrote, and older ones only those that they would write themselves.
+//! Removes redundant parentheses. Newer servers print those that the author wrote, and older ones only their own.
 
-use super::parse::{Token, parenthesised, split_list};
+use super::parse::Token;
+use super::walk::{inside, split_list, split_parenthesised};
 
 /// Words that a whole expression follows.
 const OPENERS: &str = "DEFAULT MATERIALIZED ALIAS EPHEMERAL TTL CHECK ASSUME SELECT WHERE BY";
@@ -13,12 +14,12 @@ const OPERATORS: &str = "AND OR NOT IN LIKE ILIKE";
 pub(crate) fn without_redundant(tokens: &[Token]) -> Vec<Token> {
     let (mut kept, mut rest) = (Vec::new(), tokens);
     while let Some((first, tail)) = rest.split_first() {
-        let Some(inside) = parenthesised(rest) else {
+        let Some((inside, after)) = split_parenthesised(rest) else {
             kept.push(first.clone());
             rest = tail;
             continue;
         };
-        rest = &rest[inside.len() + 2..];
+        rest = after;
         let inside = without_redundant(inside);
         if is_redundant(&kept, &inside, rest.first()) {
             kept.extend(inside);
@@ -44,12 +45,11 @@ fn is_redundant(before: &[Token], inside: &[Token], after: Option<&Token>) -> bo
 }
 
 fn is_operand(tokens: &[Token]) -> bool {
-    let is_enclosed = |it: &[Token]| parenthesised(it).is_some_and(|inside| inside.len() + 2 == it.len());
     match tokens {
         [_] | [Token::Symbol('-'), Token::Number(_)] => true,
         [Token::Word(_) | Token::Quoted(_), Token::Symbol('.'), Token::Word(_) | Token::Quoted(_)] => true,
-        [name @ Token::Word(_), arguments @ ..] => !is_one_of(name, OPERATORS) && is_enclosed(arguments),
-        _ => is_enclosed(tokens),
+        [name @ Token::Word(_), arguments @ ..] => !is_one_of(name, OPERATORS) && inside(arguments).is_some(),
+        _ => inside(tokens).is_some(),
     }
 }
 

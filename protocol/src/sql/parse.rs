@@ -1,6 +1,7 @@
 //! Reads ClickHouse text by its grammar, never by pattern: stored DDL, table definitions, engine clauses.
 
 pub use super::lexer::{Token, tokenize};
+use super::walk::{name, name_or_text, parenthesised};
 
 /// A table's qualified name.
 #[derive(
@@ -52,7 +53,7 @@ pub struct Statement {
 }
 
 impl Statement {
-    /// P-6: the same statement for a `Replicated` database, which spreads it without `ON CLUSTER`.
+    /// Gives the same statement for a `Replicated` database, which spreads it without `ON CLUSTER` (P-6).
     pub fn without_cluster(self) -> Self {
         Self { cluster: String::new(), ..self }
     }
@@ -66,7 +67,7 @@ pub fn parse_statement(text: &str) -> Option<Statement> {
     p.ends(&statement.ddl).then_some(statement)
 }
 
-/// P-6: parses the text of an entry in this database's log. DROP and CREATE are stored without the database's name.
+/// Parses the text of an entry in this database's log. DROP and CREATE are stored without the database's name (P-6).
 pub(crate) fn parse_logged(text: &str, database: &str) -> Option<Ddl> {
     let tokens = tokenize(text)?;
     let mut p = Parser { tokens: &tokens };
@@ -109,10 +110,7 @@ impl Parser<'_> {
     }
 
     fn name(&mut self) -> Option<String> {
-        match self.next()? {
-            Token::Word(name) | Token::Quoted(name) => Some(name.clone()),
-            _ => None,
-        }
+        name(self.next()?).map(str::to_owned)
     }
 
     /// `implied` is the database of a name that has none.
@@ -162,10 +160,7 @@ impl Parser<'_> {
 
     fn on_cluster(&mut self) -> Option<String> {
         self.expect(&["ON", "CLUSTER"])?;
-        match self.next()? {
-            Token::Word(name) | Token::Quoted(name) | Token::Text(name) => Some(name.clone()),
-            _ => None,
-        }
+        name_or_text(self.next()?).map(str::to_owned)
     }
 }
 
@@ -198,47 +193,10 @@ pub fn table_elements(create_query: &str) -> Option<Vec<Token>> {
     Some(kept)
 }
 
-/// The tokens between a leading `(` and the `)` that closes it.
-pub fn parenthesised(tokens: &[Token]) -> Option<&[Token]> {
-    if tokens.first()? != &Token::Symbol('(') {
-        return None;
-    }
-    let mut depth = 0_usize;
-    for (at, token) in tokens.iter().enumerate() {
-        match token {
-            Token::Symbol('(') => depth += 1,
-            Token::Symbol(')') => {
-                depth -= 1;
-                if depth == 0 {
-                    return Some(&tokens[1..at]);
-                }
-            }
-            _ => {}
-        }
-    }
-    None
-}
-
-/// Splits at the commas outside of brackets. The list ends at a closing bracket that it did not open, or with the tokens.
-pub(crate) fn split_list(tokens: &[Token]) -> Vec<&[Token]> {
-    let (mut items, mut start, mut end, mut depth) = (Vec::new(), 0, tokens.len(), 0_usize);
-    for (at, token) in tokens.iter().enumerate() {
-        match token {
-            Token::Symbol('(' | '[') => depth += 1,
-            Token::Symbol(')' | ']') if depth == 0 => {
-                end = at;
-                break;
-            }
-            Token::Symbol(')' | ']') => depth -= 1,
-            Token::Symbol(',') if depth == 0 => {
-                items.push(&tokens[start..at]);
-                start = at + 1;
-            }
-            _ => {}
-        }
-    }
-    items.push(&tokens[start..end]);
-    items
+/// Whether the tokens begin with `database.table`.
+pub(crate) fn begins_with_table(tokens: &[Token], wanted: &TableName) -> bool {
+    matches!(tokens, [database, Token::Symbol('.'), table, ..]
+        if name(database) == Some(&wanted.database) && name(table) == Some(&wanted.table))
 }
 
 /// The tokens as SQL again.

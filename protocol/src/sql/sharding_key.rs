@@ -1,10 +1,11 @@
-//! P-5: a sharding key is text that an author wrote, and the operator's user evaluates it.
+//! Makes a sharding key safe to evaluate. An author wrote its text, and the operator's user runs it (P-5).
 //!
 //! So that text is never sent. It is parsed with a small grammar (columns, literals, arithmetic, comparisons and the functions
 //! listed here), and new SQL is rendered from what was parsed. The grammar has no subquery, no `IN`, no lambda and no comment.
 
 use super::parse::Token;
 use super::quoting::{identifier, literal};
+use super::varying::Varying;
 use std::collections::BTreeSet;
 
 /// Built-in functions whose result depends only on their arguments. All tested servers have each of them, so no user-defined
@@ -16,10 +17,6 @@ const FUNCTIONS: &str = "CAST CRC32 CRC64 MD5 URLHash abs assumeNotNull bitAnd b
     reinterpretAsUInt32 reinterpretAsUInt64 sipHash64 substring toDate toDateTime toDayOfMonth toInt8 toInt16 toInt32 toInt64 \
     toMonth toStartOfDay toStartOfHour toStartOfMonth toString toUInt8 toUInt16 toUInt32 toUInt64 toUnixTimestamp toYYYYMM \
     toYYYYMMDD toYear tuple upper wyHash64 xxHash32 xxHash64 xxh3";
-
-/// How the names of the usual non-deterministic functions begin. This only chooses the message: they are not in [`FUNCTIONS`].
-const NON_DETERMINISTIC: [&str; 7] =
-    ["rand", "now", "today", "generate", "rowNumber", "blockNumber", "dictGet"];
 
 /// Bounds the recursion of the parser as well.
 const TOKENS_MAX: usize = 256;
@@ -114,7 +111,7 @@ impl Parser<'_> {
             return Ok(identifier(name));
         }
         if !FUNCTIONS.split(' ').any(|function| function == name) {
-            let varies = NON_DETERMINISTIC.iter().any(|start| name.starts_with(start));
+            let varies = Varying::NamedInKeyError.applies_to(name);
             let error = if varies { KeyError::NonDeterministic } else { KeyError::Function };
             return Err(error(name.to_owned()));
         }

@@ -2,7 +2,8 @@
 
 use super::data_type::{Kind, Type};
 use super::lexer::Token;
-use super::parse::{parenthesised, split_list, tokenize};
+use super::parse::tokenize;
+use super::walk::{split_list, split_parenthesised};
 use std::collections::BTreeMap;
 
 /// These functions, and these keywords before a bracket, pass a time on without reading its date or its hour.
@@ -93,18 +94,18 @@ impl Zones {
     fn operands(&self, mut tokens: &[Token]) -> Option<Value> {
         let (mut values, mut adds_days) = (Vec::new(), false);
         while let Some((token, rest)) = tokens.split_first() {
-            if let Some(inner) = parenthesised(tokens) {
+            if let Some((inner, after)) = split_parenthesised(tokens) {
                 values.push(self.list(inner)?);
-                tokens = &tokens[inner.len() + 2..];
+                tokens = after;
                 continue;
             }
             tokens = rest;
-            match (token, parenthesised(rest)) {
-                (Token::Word(function), Some(arguments)) => {
+            match (token, split_parenthesised(rest)) {
+                (Token::Word(function), Some((arguments, after))) => {
                     let function = function.to_lowercase();
                     adds_days |= function.starts_with("tointerval") && has_part(&function, &OF_DATES);
                     values.push(self.call(&function, arguments)?);
-                    tokens = &rest[arguments.len() + 2..];
+                    tokens = after;
                 }
                 (Token::Word(name) | Token::Quoted(name), _) => values.extend(self.0.get(name)),
                 (Token::Text(_), _) => values.push(Value::Local),

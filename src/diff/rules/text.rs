@@ -1,10 +1,7 @@
 //! Reads and rewrites the text of an SQL expression, with the lexer's help.
 
 use publication_protocol::sql::lexer::{has_name, outer_parts, split_arguments, unquoted};
-
-/// The names of the functions whose result depends on when they are called begin with one of these.
-const CHANGING: [&str; 8] =
-    ["now", "today", "yesterday", "rand", "generate", "current_timestamp", "utc", "dictget"];
+use publication_protocol::sql::varying::Varying;
 
 /// Whether the expression may read this column. The name of a nested column need not be quoted.
 pub(super) fn reads(expression: &str, column: &str) -> bool {
@@ -66,7 +63,7 @@ pub(super) fn rewritten(text: &str, replace: &mut dyn FnMut(&str, Option<&str>) 
 pub(super) fn changes_by_itself(expression: &str) -> bool {
     let mut found = false;
     rewritten(expression, &mut |name, bracket| {
-        found |= bracket.is_some() && CHANGING.iter().any(|start| name.to_lowercase().starts_with(start));
+        found |= bracket.is_some() && Varying::Unrepeatable.applies_to(name);
         None
     });
     found

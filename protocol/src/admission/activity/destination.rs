@@ -2,7 +2,8 @@
 
 use super::{Forwarder, RunningQuery};
 use crate::sql::lexer::lex;
-use crate::sql::parse::{TableName, Token, split_list};
+use crate::sql::parse::{TableName, Token};
+use crate::sql::walk::{name_or_text, split_list, split_parenthesised};
 
 /// The tables that a running statement adds rows to, or changes rows of.
 pub(super) fn of_query(query: &RunningQuery) -> Vec<TableName> {
@@ -40,7 +41,7 @@ pub(crate) fn after_destination(query: &RunningQuery) -> Vec<Token> {
     let rest = after(&tokens, &["INSERT", "INTO"]).unwrap_or_default();
     let rest = match strip(rest, &["TABLE"]).unwrap_or(rest) {
         [keyword, _, call @ ..] if keyword.is_word("FUNCTION") => {
-            &call[crate::sql::parse::parenthesised(call).map_or(0, |arguments| arguments.len() + 2)..]
+            split_parenthesised(call).map_or(call, |(_, rest)| rest)
         }
         [_, Token::Symbol('.'), _, rest @ ..] | [_, rest @ ..] => rest,
         [] => &[],
@@ -72,7 +73,7 @@ pub(crate) fn table_of_call(tokens: &[Token]) -> Option<TableName> {
     // A named collection with overrides: `remote(collection, database = 'db', table = 't')`.
     let keyed = |key: &str| {
         arguments.iter().find_map(|argument| match argument {
-            [word, Token::Symbol('='), value] if word.is_word(key) => name(value),
+            [word, Token::Symbol('='), value] if word.is_word(key) => name_or_text(value),
             _ => None,
         })
     };
@@ -82,13 +83,13 @@ pub(crate) fn table_of_call(tokens: &[Token]) -> Option<TableName> {
     }
     let local = called.is_word("Buffer") || called.is_word("Alias");
     let (first, others) = arguments.get(usize::from(!local)..)?.split_first()?;
-    let second = others.first().and_then(|argument| name(argument.first()?));
+    let second = others.first().and_then(|argument| name_or_text(argument.first()?));
     let takes_dotted = second.is_none() || !(local || called.is_word("Distributed"));
     let (database, table) = match (*first, second) {
-        ([database, Token::Symbol('.'), table], _) => (name(database)?, name(table)?),
+        ([database, Token::Symbol('.'), table], _) => (name_or_text(database)?, name_or_text(table)?),
         ([Token::Text(both)], _) if takes_dotted && both.contains('.') => both.split_once('.')?,
-        ([database], Some(table)) => (name(database)?, table),
-        ([table], None) => ("", name(table)?),
+        ([database], Some(table)) => (name_or_text(database)?, table),
+        ([table], None) => ("", name_or_text(table)?),
         // An expression such as currentDatabase().
         (_, table) => ("", table?),
     };
@@ -97,17 +98,10 @@ pub(crate) fn table_of_call(tokens: &[Token]) -> Option<TableName> {
 
 fn table(tokens: &[Token], current_database: &str) -> Option<TableName> {
     let (database, table) = match tokens {
-        [database, Token::Symbol('.'), table, ..] => (name(database)?, table),
+        [database, Token::Symbol('.'), table, ..] => (name_or_text(database)?, table),
         _ => (current_database, tokens.first()?),
     };
-    Some(TableName { database: database.to_owned(), table: name(table)?.to_owned() })
-}
-
-fn name(token: &Token) -> Option<&str> {
-    match token {
-        Token::Word(name) | Token::Quoted(name) | Token::Text(name) => Some(name),
-        Token::Number(_) | Token::Symbol(_) => None,
-    }
+    Some(TableName { database: database.to_owned(), table: name_or_text(table)?.to_owned() })
 }
 
 /// What follows these leading keywords.

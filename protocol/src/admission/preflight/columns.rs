@@ -2,7 +2,8 @@
 
 use crate::observation::rebuild::Both;
 use crate::sql::data_type::Type;
-use crate::sql::parse::{Token, fingerprint, parenthesised, render, split_list, table_elements};
+use crate::sql::parse::{Token, fingerprint, render, table_elements};
+use crate::sql::walk::{parenthesised, split_list};
 
 /// How a query can read a column, from least to most.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -41,7 +42,7 @@ pub(super) fn gains_aggregate(old: &Column, new: &Column) -> bool {
     old.aggregate.is_none() && new.aggregate.is_some() && old.text == new.text && old.nullable == new.nullable
 }
 
-/// Y-9: the columns that change from text to UUID, and that a Distributed table has as String. It takes the three CREATE statements.
+/// Gives the columns that change from text to UUID, and that a Distributed table has as String, from the three CREATE statements (Y-9).
 pub(crate) fn uuids_as_text(distributed: &str, tables: Both<&str>) -> Vec<String> {
     let of_types = |create: &str, types: &[&str]| -> Vec<String> {
         let is_listed =

@@ -1,7 +1,7 @@
-//! B-9: a Merge table or a `merge()` call reads every table that its pattern matches, so also candidates and retired tables.
+//! Finds the tables that a Merge table or a `merge()` call reads. Its pattern may also match candidates and retired tables (B-9).
 
-use super::usage::value_of;
-use crate::sql::parse::{TableName, Token, parenthesised, split_list};
+use crate::sql::parse::{TableName, Token};
+use crate::sql::walk::{name_or_text, parenthesised, split_list};
 use crate::types::identity::{CANDIDATE_INFIX, Names, PARTITION_INFIX, REPAIR_INFIX, RETIRED_INFIX};
 use regex::Regex;
 
@@ -29,7 +29,7 @@ impl Pattern {
             let (tables, database) = arguments.split_last()?;
             let databases = match database {
                 [[regexp, rest @ ..]] if regexp.is_word("REGEXP") => parenthesised(rest).and_then(compiled),
-                [[name]] => exactly(value_of(name).filter(|name| !name.is_empty()).unwrap_or(own)),
+                [[name]] => exactly(name_or_text(name).filter(|name| !name.is_empty()).unwrap_or(own)),
                 _ => exactly(own),
             };
             Some(Self { databases, tables: compiled(tables) })

@@ -3,7 +3,10 @@
 use super::Definition;
 use super::columns::{Column, column};
 use super::merge::Pattern;
-use crate::sql::parse::{TableName, Token, parenthesised, split_list, tokenize};
+use crate::sql::parse::{TableName, Token, begins_with_table, tokenize};
+use crate::sql::walk::{
+    Brackets, depths, name, name_or_text, parenthesised, split_list, split_parenthesised,
+};
 use std::collections::BTreeSet;
 
 /// Functions and engines that take a database and a table among their arguments.
@@ -27,9 +30,9 @@ impl<'a> Usage<'a> {
         let tokens = tokenize(&of.create_query).filter(|tokens| !tokens.is_empty())?;
         let ends_head = |token: &Token| *token == Token::Symbol('(') || token.is_word("AS");
         let (head, rest) = tokens.split_at(tokens.iter().position(ends_head).unwrap_or(tokens.len()));
-        let list = parenthesised(rest);
-        let declared = list.map(split_list).unwrap_or_default().into_iter().filter_map(column).collect();
-        let mut body = rest.get(list.map_or(0, |list| list.len() + 2)..)?.to_vec();
+        let (list, body) = split_parenthesised(rest).unwrap_or((&[], rest));
+        let declared = split_list(list).into_iter().filter_map(column).collect();
+        let mut body = body.to_vec();
         if of.engine.ends_with("View") {
             body.drain(..body.iter().position(|token| token.is_word("AS")).unwrap_or_default());
         } else if of.engine == "Dictionary" {
@@ -43,7 +46,7 @@ impl<'a> Usage<'a> {
 
     /// Whether it is a materialized view with this table behind `TO`.
     pub(super) fn writes(&self, table: &TableName) -> bool {
-        self.head.windows(4).any(|four| four[0].is_word("TO") && is_dotted(&four[1..], table))
+        self.head.windows(4).any(|four| four[0].is_word("TO") && begins_with_table(&four[1..], table))
     }
 
     pub(super) fn reads(&self, table: &TableName) -> bool {
@@ -64,7 +67,7 @@ impl<'a> Usage<'a> {
     /// `SOURCE(CLICKHOUSE(… DB 'd' TABLE 't' …))`, or a name without a database in its QUERY.
     fn is_source(&self, table: &TableName) -> bool {
         let database = argument(&self.body, "DB");
-        let bare = |two: &[Token]| is_before_table(&two[0]) && name_of(&two[1]) == Some(&table.table);
+        let bare = |two: &[Token]| is_before_table(&two[0]) && name(&two[1]) == Some(&table.table);
         (argument(&self.body, "TABLE") == Some(&table.table)
             && database.unwrap_or(&self.of.name.database) == table.database)
             || (database.unwrap_or("default") == table.database && self.body.windows(2).any(bare))
@@ -89,15 +92,11 @@ impl<'a> Usage<'a> {
         }
         let by_position = is_dictionary || self.has("UNION") || self.has("INTERSECT");
         // The depths of brackets at which a SELECT list may stand.
-        let (mut depth, mut selects) = (0_usize, BTreeSet::new());
-        for (at, three) in self.body.windows(3).enumerate() {
+        let (mut selects, depths) = (BTreeSet::new(), depths(&self.body, Brackets::Round).skip(1));
+        for (at, (three, depth)) in self.body.windows(3).zip(depths).enumerate() {
             let [before, token, after] = three else { continue };
             match token {
-                Token::Symbol('(') => depth += 1,
-                Token::Symbol(')') => {
-                    selects.remove(&depth);
-                    depth = depth.saturating_sub(1);
-                }
+                Token::Symbol(')') => drop(selects.remove(&(depth + 1))),
                 Token::Symbol('*') if is_wildcard(&self.body[..=at]) => {
                     let filters = self.body[..at].iter().rev().take(3).any(|token| token.is_word("IN"));
                     let listed = selects.contains(&depth) && !before.is_word("DISTINCT") && !filters;
@@ -149,10 +148,10 @@ pub(super) fn names_in(tokens: &[Token]) -> BTreeSet<String> {
             {
                 more
             }
-            (_, [alias, more @ ..]) if token.is_word("AS") && name_of(alias).is_some() => more,
+            (_, [alias, more @ ..]) if token.is_word("AS") && name(alias).is_some() => more,
             (Token::Word(_), [Token::Symbol('('), ..]) => tail,
             _ => {
-                names.extend(name_of(token).map(str::to_owned));
+                names.extend(name(token).map(str::to_owned));
                 tail
             }
         };
@@ -173,30 +172,11 @@ pub(super) fn shown(name: &TableName) -> String {
     format!("{}.{}", name.database, name.table)
 }
 
-fn name_of(token: &Token) -> Option<&str> {
-    match token {
-        Token::Word(name) | Token::Quoted(name) => Some(name),
-        _ => None,
-    }
-}
-
-pub(super) fn value_of(token: &Token) -> Option<&str> {
-    match token {
-        Token::Text(text) => Some(text),
-        other => name_of(other),
-    }
-}
-
 /// An argument of `CLICKHOUSE(…)`.
 fn argument<'a>(tokens: &'a [Token], key: &str) -> Option<&'a str> {
     let at = tokens.iter().position(|token| token.is_word("CLICKHOUSE"))?;
     let arguments = parenthesised(tokens.get(at + 1..)?)?;
-    value_of(arguments.get(arguments.iter().position(|token| token.is_word(key))? + 1)?)
-}
-
-fn is_dotted(three: &[Token], table: &TableName) -> bool {
-    matches!(three, [database, Token::Symbol('.'), name]
-        if name_of(database) == Some(&table.database) && name_of(name) == Some(&table.table))
+    name_or_text(arguments.get(arguments.iter().position(|token| token.is_word(key))? + 1)?)
 }
 
 /// Whether `database.table` stands there (servers qualify every name in a view's text), or both are arguments of a table
@@ -204,10 +184,10 @@ fn is_dotted(three: &[Token], table: &TableName) -> bool {
 fn mentions(tokens: &[Token], table: &TableName) -> bool {
     let as_arguments = |three: &[Token]| {
         matches!(three, [database, Token::Symbol(','), name]
-            if value_of(database) == Some(&table.database) && value_of(name) == Some(&table.table))
+            if name_or_text(database) == Some(&table.database) && name_or_text(name) == Some(&table.table))
     };
     let calls = (0..tokens.len()).filter(|at| FORWARDING.iter().any(|name| tokens[*at].is_word(name)));
-    tokens.windows(3).any(|three| is_dotted(three, table))
+    tokens.windows(3).any(|three| begins_with_table(three, table))
         || calls.filter_map(|at| parenthesised(&tokens[at + 1..])).any(|arguments| {
             arguments.windows(3).any(as_arguments) || arguments.contains(&Token::Text(shown(table)))
         })

@@ -11,8 +11,8 @@ use crate::rebuild::chunks::chunk::Chunk;
 use crate::rebuild::comparison::division::{Border, Grouping, Keys, SAMPLES};
 use crate::rebuild::method::Method;
 use crate::rebuild::table::expression::names;
-use crate::rebuild::table::query;
 use crate::rebuild::variants::backfill;
+use crate::sql::walk::functions;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
@@ -116,7 +116,7 @@ impl<P: RebuildPort> Reader<'_, P> {
         let mut called = names(expression);
         called.retain(|it| it.to_lowercase().starts_with("current") || it.eq_ignore_ascii_case("now"));
         called.retain(|it| self.method.mapping.old.column(it).is_none());
-        called.extend(query::functions(expression));
+        called.extend(functions(expression));
         called
     }
 

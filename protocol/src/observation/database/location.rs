@@ -2,7 +2,8 @@
 //! arguments as the server does. `replicas.rs` confirms the result: Keeper names the database's UUID at that place.
 
 use super::REPLICATED;
-use crate::sql::parse::{Token, parenthesised, split_list, tokenize};
+use crate::sql::parse::{Token, tokenize};
+use crate::sql::walk::{parenthesised, split_list};
 use crate::types::identity::ServerUuid;
 use std::collections::BTreeMap;
 

@@ -4,6 +4,7 @@ use super::mapping::{Mapping, Source, invalid_expression};
 use crate::rebuild::table::expression::reads;
 use crate::sql::parse::{TableName, Token, tokenize};
 use crate::sql::quoting::identifier;
+use crate::sql::walk::called;
 use crate::types::finding::Finding;
 use std::collections::BTreeSet;
 
@@ -44,15 +45,10 @@ pub(crate) fn of(mapping: &Mapping) -> Result<BTreeSet<TableName>, Finding> {
 /// `'database.name'`.
 fn named_in(expression: &str) -> Option<Vec<TableName>> {
     let (tokens, mut all) = (tokenize(expression)?, Vec::new());
-    for at in 0..tokens.len() {
-        if let [Token::Word(function) | Token::Quoted(function), Token::Symbol('('), arguments @ ..] =
-            &tokens[at..]
-            && is_lookup(function)
-        {
-            let [Token::Text(name), Token::Symbol(','), ..] = arguments else { return None };
-            let (database, table) = name.split_once('.')?;
-            all.push(TableName { database: database.to_owned(), table: table.to_owned() });
-        }
+    for at in (0..tokens.len()).filter(|at| called(&tokens[*at..]).is_some_and(is_lookup)) {
+        let [Token::Text(name), Token::Symbol(','), ..] = &tokens[at + 2..] else { return None };
+        let (database, table) = name.split_once('.')?;
+        all.push(TableName { database: database.to_owned(), table: table.to_owned() });
     }
     Some(all)
 }

@@ -2,7 +2,8 @@
 
 use crate::rebuild::table::expression::{bare, objection, reads};
 use crate::rebuild::table::side::{Family, Side};
-use crate::sql::parse::{Token, parenthesised, render, tokenize};
+use crate::sql::parse::{Token, render, tokenize};
+use crate::sql::walk::parenthesised;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;

@@ -8,6 +8,7 @@ use crate::rebuild::table::side::Structure;
 use crate::sql::distributed::Distributed;
 use crate::sql::parentheses::without_redundant;
 use crate::sql::parse::{TableName, Token, render};
+use crate::sql::varying::Varying;
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::identity::ServerUuid;
 use std::collections::{BTreeMap, BTreeSet};
@@ -139,8 +140,7 @@ fn key_on(
 /// Gives the sharding key as SQL, or `None` if it is random.
 fn deterministic(key: &[Token]) -> Option<String> {
     let key = without_redundant(key);
-    let is_random =
-        |it: &Token| ["rand", "rand32", "rand64", "generateUUIDv4"].iter().any(|name| it.is_word(name));
+    let is_random = |it: &Token| matches!(it, Token::Word(name) if Varying::SpreadsRows.applies_to(name));
     // A key with a number, such as `rand() % 2`, does not count as random, because it may be meant to reach only some shards.
     let has_number = key.iter().any(|it| matches!(it, Token::Number(_)));
     (has_number || !key.iter().any(is_random)).then(|| render(&key))

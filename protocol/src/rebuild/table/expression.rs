@@ -1,8 +1,9 @@
 //! What the text of a SQL expression shows: the columns that it reads, and whether it reads anything else.
 
 use super::column::Column;
-use crate::sql::parse::{Token, split_list, tokenize};
+use crate::sql::parse::{Token, tokenize};
 use crate::sql::quoting::identifier;
+use crate::sql::walk::{called, name, split_list};
 
 /// The IN operator and its function forms. Their right side may be the name of a table.
 const SET_TESTS: [&str; 8] =
@@ -12,13 +13,8 @@ const SET_TESTS: [&str; 8] =
 /// lambdas.
 pub(crate) fn names(expression: &str) -> Vec<String> {
     let tokens = tokenize(expression).unwrap_or_default();
-    let name = |(at, token): (usize, &Token)| match token {
-        Token::Word(name) | Token::Quoted(name) if tokens.get(at + 1) != Some(&Token::Symbol('(')) => {
-            Some(name.clone())
-        }
-        _ => None,
-    };
-    tokens.iter().enumerate().filter_map(name).collect()
+    let uncalled = (0..tokens.len()).filter(|at| called(&tokens[*at..]).is_none());
+    uncalled.filter_map(|at| name(&tokens[at])).map(str::to_owned).collect()
 }
 
 /// The columns that an expression may read.
@@ -27,10 +23,6 @@ pub(crate) fn reads<'a>(expression: &str, columns: &'a [Column]) -> Vec<&'a Colu
     let has = |name: &str| names.iter().any(|it| it == name);
     // The name of a nested column need not be quoted.
     columns.iter().filter(|column| has(&column.name) || column.name.split('.').all(has)).collect()
-}
-
-pub(crate) fn is_clock(function: &str) -> bool {
-    ["now", "now64", "today", "utctimestamp", "current_timestamp"].contains(&function.to_lowercase().as_str())
 }
 
 /// The name, if the expression is nothing but a column.

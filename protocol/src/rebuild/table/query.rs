@@ -2,8 +2,9 @@
 //! (Y-12).
 
 use crate::sql::lexer::spanned;
-use crate::sql::parse::{TableName, Token, parenthesised, tokenize};
+use crate::sql::parse::{TableName, Token, begins_with_table, tokenize};
 use crate::sql::quoting::identifier;
+use crate::sql::walk::{find, inside, name};
 use std::collections::BTreeSet;
 
 /// The table functions that a view's query may use. Any other could reach beyond the databases that the `rebuildUser` may read.
@@ -72,12 +73,6 @@ pub(crate) fn objection(tokens: &[Token], target: &TableName) -> Option<String> 
     })
 }
 
-/// Gives the names of the functions that the text calls. It takes every word before an opening bracket, so some are keywords.
-pub(crate) fn functions(text: &str) -> BTreeSet<String> {
-    let tokens = tokenize(text).unwrap_or_default();
-    (0..tokens.len()).filter_map(|at| called(&tokens[at..])).map(str::to_owned).collect()
-}
-
 /// Gives everything in the text that could name a table: `database.table`, or two adjacent strings among an engine's arguments.
 pub(crate) fn tables(text: &str) -> BTreeSet<TableName> {
     let tokens = tokenize(text).unwrap_or_default();
@@ -92,48 +87,8 @@ pub(crate) fn tables(text: &str) -> BTreeSet<TableName> {
     names.map(|(database, table)| TableName { database: database.into(), table: table.into() }).collect()
 }
 
-/// Gives the indexes of the tokens that are outside of all brackets.
-pub(crate) fn outer(tokens: &[Token]) -> impl Iterator<Item = usize> {
-    let mut depth = 0;
-    (0..tokens.len()).filter(move |at| {
-        match tokens[*at] {
-            Token::Symbol('(' | '[') => depth += 1,
-            Token::Symbol(')' | ']') => depth -= 1,
-            _ => {}
-        }
-        depth == 0
-    })
-}
-
-/// Finds a keyword outside of all brackets. The match is case-sensitive, because a column may have the same name in lower case.
-pub(crate) fn find(tokens: &[Token], keyword: &str) -> Option<usize> {
-    outer(tokens).find(|at| matches!(&tokens[*at], Token::Word(word) if word == keyword))
-}
-
-/// Gives the tokens between the brackets, if one pair of brackets encloses all of `tokens`.
-pub(crate) fn inside(tokens: &[Token]) -> Option<&[Token]> {
-    parenthesised(tokens).filter(|inner| inner.len() + 2 == tokens.len())
-}
-
 pub(crate) fn is_query(tokens: &[Token]) -> bool {
     tokens.first().is_some_and(|it| it.is_word("SELECT") || it.is_word("WITH"))
-}
-
-pub(crate) fn name(token: &Token) -> Option<&str> {
-    match token {
-        Token::Word(name) | Token::Quoted(name) => Some(name),
-        _ => None,
-    }
-}
-
-/// Gives the function's name, if the tokens begin with a function call.
-pub(crate) fn called(tokens: &[Token]) -> Option<&str> {
-    name(tokens.first()?).filter(|_| tokens.get(1) == Some(&Token::Symbol('(')))
-}
-
-pub(crate) fn begins_with_table(tokens: &[Token], wanted: &TableName) -> bool {
-    matches!(tokens, [database, Token::Symbol('.'), table, ..]
-        if name(database) == Some(&wanted.database) && name(table) == Some(&wanted.table))
 }
 
 #[cfg(test)]

@@ -6,9 +6,10 @@ use super::expression::{bare, names, reads};
 use crate::admission::preflight::versions::line;
 use crate::observation::rebuild::Table;
 use crate::sql::marks::settings;
-use crate::sql::parse::{TableName, Token, parenthesised, render, split_list, table_elements, tokenize};
+use crate::sql::parse::{TableName, Token, render, table_elements, tokenize};
 use crate::sql::quoting::identifier;
 use crate::sql::shape::Shape;
+use crate::sql::walk::{inside, parenthesised, split_list};
 use crate::sql::zone::Zones;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -275,13 +276,10 @@ fn is_coarser_period(coarse: &str, fine: &str) -> bool {
 fn key_elements(key: &str) -> Vec<String> {
     let tokens = tokenize(key).unwrap_or_default();
     let mut key = tokens.as_slice();
-    loop {
-        let tuple = key.strip_prefix(&[Token::Word("tuple".into())]).unwrap_or(key);
-        match parenthesised(tuple).filter(|inner| inner.len() + 2 == tuple.len()) {
-            Some(inner) => key = inner,
-            None => return list(key),
-        }
+    while let Some(inner) = inside(key.strip_prefix(&[Token::Word("tuple".into())]).unwrap_or(key)) {
+        key = inner;
     }
+    list(key)
 }
 
 fn list(tokens: &[Token]) -> Vec<String> {

@@ -8,7 +8,8 @@ use crate::rebuild::table::column::Column;
 use crate::rebuild::table::expression::reads;
 use crate::rebuild::table::side::Side;
 use crate::sql::data_type::{Type, type_holds};
-use crate::sql::parse::{Token, parenthesised, split_list, tokenize};
+use crate::sql::parse::{Token, tokenize};
+use crate::sql::walk::{split_list, split_parenthesised};
 
 /// The input formats that name their columns, apart from the `…WithNames` ones. Any other format is assumed to give its values by
 /// position.
@@ -33,8 +34,8 @@ pub(crate) struct Insert {
 impl Insert {
     pub(super) fn logged(writer: &Writer) -> Self {
         let tokens = after_destination(&writer.query);
-        let list = parenthesised(&tokens);
-        let rest = &tokens[list.map_or(0, |list| list.len() + 2)..];
+        let (list, rest) = split_parenthesised(&tokens).unzip();
+        let rest = rest.unwrap_or(&tokens);
         let source =
             rest.iter().position(|it| ["FORMAT", "VALUES", "SELECT"].iter().any(|word| it.is_word(word)));
         let format = match &rest[source.unwrap_or(rest.len())..] {

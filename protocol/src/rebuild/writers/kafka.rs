@@ -2,7 +2,8 @@
 
 use crate::observation::rebuild::Table;
 use crate::sql::marks::settings;
-use crate::sql::parse::{parenthesised, render, split_list, tokenize};
+use crate::sql::parse::{render, tokenize};
+use crate::sql::walk::{parenthesised, split_list};
 
 const COMMIT_EVERY_BATCH: &str = "kafka_commit_every_batch";
 /// The position of `kafka_commit_every_batch` among the Kafka engine's arguments, counted from 0.

@@ -6,10 +6,11 @@ use super::difference::{changed_clauses, own_elements};
 use super::{Field, ONE_CREATE, Redesign, Refusal};
 use crate::observation::rebuild::Table;
 use crate::rebuild::table::expression::{bare, reads_elsewhere};
-use crate::rebuild::table::query::functions;
 use crate::sql::engine::{Engine, LOOSE_DIMENSIONS, MERGED_VECTORS};
 use crate::sql::lexer::{Token, lex, tokenize};
 use crate::sql::shape::{Shape, column_clauses, column_name};
+use crate::sql::varying::Varying;
+use crate::sql::walk::functions;
 use std::collections::BTreeSet;
 
 /// The table settings that a manifest may change. None of them affects anything outside the table, or removes a row.
@@ -38,19 +39,6 @@ const SETTINGS: [&str; 24] = [
     "min_rows_for_wide_part",
     "ratio_of_defaults_for_sparse_serialization",
     "ttl_only_drop_parts",
-];
-/// The functions that a column's default may call although they are not deterministic, in lower case.
-const FOR_DEFAULTS: [&str; 10] = [
-    "now",
-    "now64",
-    "today",
-    "yesterday",
-    "current_date",
-    "current_timestamp",
-    "utctimestamp",
-    "utc_timestamp",
-    "generateuuidv4",
-    "generateuuidv7",
 ];
 /// The functions whose names begin like this read another table.
 const LOOKUPS: [&str; 5] = ["dictGet", "dictHas", "dictIsIn", "joinGet", "hasColumnInTable"];
@@ -140,7 +128,7 @@ pub(crate) fn new_functions(old: &Shape, new: &Shape) -> Result<BTreeSet<String>
         let mut clauses = column_clauses(element);
         clauses.retain(|it| !before.contains(it));
         let own = functions_over_the_row(&clauses.join(" "))?.into_iter();
-        called.extend(own.filter(|it| !FOR_DEFAULTS.contains(&it.to_lowercase().as_str())));
+        called.extend(own.filter(|it| !Varying::AllowedInDefault.applies_to(it)));
     }
     for clause in changed_clauses(old, new) {
         called.extend(functions_over_the_row(new.get(clause))?);

@@ -3,12 +3,13 @@
 use super::select::Select;
 use crate::rebuild::candidate::mapping::{Inserted, Mapping};
 use crate::rebuild::table::column::Column;
-use crate::rebuild::table::expression::{is_clock, names, reads};
-use crate::rebuild::table::query::{called, functions, inside, name};
+use crate::rebuild::table::expression::{names, reads};
 use crate::rebuild::table::side::Side;
 use crate::sql::data_type::{Kind, Type};
 use crate::sql::parse::{Token, tokenize};
 use crate::sql::quoting::identifier;
+use crate::sql::varying::is_clock;
+use crate::sql::walk::{called, functions, inside, name};
 
 /// Gives the names of the view's result columns that are written as `now() AS name`. Gives none if the query also uses the current time
 /// for anything else.

@@ -6,9 +6,9 @@ use crate::rebuild::method::feed::Split;
 use crate::rebuild::table::aggregates::{adds_up, is_aggregate, is_state, named_by, plain};
 use crate::rebuild::table::column::Column;
 use crate::rebuild::table::expression::{bare, reads};
-use crate::rebuild::table::query::{called, find, inside, name, outer};
 use crate::rebuild::table::side::{Family, Side};
-use crate::sql::parse::{Token, render, split_list};
+use crate::sql::parse::{Token, render};
+use crate::sql::walk::{called, find, inside, name, outer, split_list};
 use std::collections::BTreeSet;
 
 /// The aggregate functions whose results do not depend on the order of the rows, unless they add floats.

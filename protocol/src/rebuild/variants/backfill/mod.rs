@@ -26,12 +26,14 @@ use crate::rebuild::method::sharding::Sharding;
 use crate::rebuild::method::{Method, Recomputation, check_engines};
 use crate::rebuild::risk::Risk;
 use crate::rebuild::table::column::Column;
-use crate::rebuild::table::expression::{bare, is_clock, reads};
+use crate::rebuild::table::expression::{bare, reads};
 use crate::rebuild::table::query::{self, Query};
 use crate::rebuild::table::side::{Family, Side, Structure};
 use crate::record::rebuild::{Route, Variant};
 use crate::sql::parse::{TableName, tokenize};
 use crate::sql::quoting::{identifier, literal};
+use crate::sql::varying::is_clock;
+use crate::sql::walk;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
@@ -347,21 +349,21 @@ impl Backfill<'_> {
 /// Gives the functions of a view's query, and of the defaults involved, that must be deterministic. `stamps` says that the query reads
 /// the clock only to store the time, which is allowed.
 fn functions(text: &str, stamps: bool, mapping: &Mapping, computed: &[&Column]) -> BTreeSet<String> {
-    let mut all = query::functions(text);
+    let mut all = walk::functions(text);
     all.retain(|it| !(stamps && is_clock(it)));
     for Column { default, .. } in columns::unfilled(mapping) {
         // A default such as `now() - at` would give old rows a false value, and not just the time of the backfill.
         let reads_the_row = !reads(default, &mapping.new.columns).is_empty();
-        all.extend(query::functions(default).into_iter().filter(|it| reads_the_row || !is_clock(it)));
+        all.extend(walk::functions(default).into_iter().filter(|it| reads_the_row || !is_clock(it)));
     }
-    all.extend(computed.iter().filter(|it| it.is_alias()).flat_map(|it| query::functions(&it.default)));
+    all.extend(computed.iter().filter(|it| it.is_alias()).flat_map(|it| walk::functions(&it.default)));
     all.retain(|it| !is_steady(it));
     all
 }
 
 /// Gives the functions of an expression that a server has to confirm as deterministic.
 pub(crate) fn doubtful_functions(expression: &str) -> BTreeSet<String> {
-    query::functions(expression).into_iter().filter(|it| !is_steady(it)).collect()
+    walk::functions(expression).into_iter().filter(|it| !is_steady(it)).collect()
 }
 
 fn is_steady(function: &str) -> bool {
@@ -393,5 +395,5 @@ fn looks_up(text: &str) -> bool {
         tokens.iter().filter(|it| it.is_word("FROM")).count() > 1 && query::tables(text).len() > 1;
     joins
         || has_subquery
-        || query::functions(text).iter().any(|it| it.starts_with("dict") || it.starts_with("joinGet"))
+        || walk::functions(text).iter().any(|it| it.starts_with("dict") || it.starts_with("joinGet"))
 }

@@ -9,12 +9,12 @@ use crate::rebuild::method::Method;
 use crate::rebuild::table::aggregates::{is_state, plain};
 use crate::rebuild::table::column::Column;
 use crate::rebuild::table::narrow_sum::{NARROW_INTEGERS, NarrowSum};
-use crate::rebuild::table::query::called;
 use crate::rebuild::table::side::Side;
 use crate::sql::data_type::Type;
 use crate::sql::lexer::spanned;
-use crate::sql::parse::{Token, parenthesised, split_list};
+use crate::sql::parse::Token;
 use crate::sql::quoting::{identifier, literal};
+use crate::sql::walk::{called, parenthesised, split_list};
 use crate::types::server_error::OVERFLOW;
 use std::collections::BTreeMap;
 

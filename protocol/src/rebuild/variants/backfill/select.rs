@@ -1,7 +1,10 @@
 //! Parses a view's query into the nested SELECTs through which the rows of its source table pass (Y-12).
 
-use crate::rebuild::table::query::{begins_with_table, called, find, inside, is_query, name, outer};
-use crate::sql::parse::{TableName, Token, parenthesised, split_list};
+use crate::rebuild::table::query::is_query;
+use crate::sql::parse::{TableName, Token, begins_with_table};
+use crate::sql::walk::{
+    before_last_item, called, find, inside, name, outer, parenthesised, split_list, split_parenthesised,
+};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A backfill refuses a view with one of these clauses. They would give other rows on each run, or only as many rows for a large batch
@@ -53,8 +56,8 @@ impl<'a> Select<'a> {
         let from = select.parse_head(tokens, source, &mut named).ok_or(NOT_FIRST)?;
         if begins_with_table(from, source) {
             select.clauses = &from[3..];
-        } else if let Some(subquery) = parenthesised(from) {
-            select.clauses = &from[subquery.len() + 2..];
+        } else if let Some((subquery, clauses)) = split_parenthesised(from) {
+            select.clauses = clauses;
             select.parse_inner(subquery, source, &named)?;
         } else {
             let mut others = named.clone();
@@ -204,20 +207,11 @@ pub(super) fn outside_of_subqueries(tokens: &[Token]) -> impl Iterator<Item = &[
 
 /// Finds each `AS name` at any depth. Its expression begins after the last comma or open bracket.
 fn aliases_in(tokens: &[Token]) -> Vec<(&str, &[Token])> {
-    let (mut found, mut starts) = (Vec::new(), vec![0]);
-    for rest in outside_of_subqueries(tokens) {
-        let at = tokens.len() - rest.len();
-        match rest {
-            [Token::Symbol('(' | '['), ..] => starts.push(at + 1),
-            [Token::Symbol(')' | ']'), ..] => _ = starts.pop(),
-            [Token::Symbol(','), ..] => starts.last_mut().into_iter().for_each(|start| *start = at + 1),
-            [keyword, alias, ..] if keyword.is_word("AS") => {
-                found.extend(name(alias).zip(starts.last().map(|start| &tokens[*start..at])));
-            }
-            _ => {}
-        }
-    }
-    found
+    let aliases = outside_of_subqueries(tokens).filter(|rest| rest[0].is_word("AS")).filter_map(|rest| {
+        let before = &tokens[..tokens.len() - rest.len()];
+        Some((name(rest.get(1)?)?, &before[before_last_item(before, &[]).map_or(0, |at| at + 1)..]))
+    });
+    aliases.collect()
 }
 
 fn is_lambda(expression: &[Token]) -> bool {

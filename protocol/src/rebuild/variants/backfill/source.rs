@@ -9,10 +9,10 @@ use crate::rebuild::method::feed::Merged;
 use crate::rebuild::table::aggregates::plain;
 use crate::rebuild::table::column::Column;
 use crate::rebuild::table::expression::reads;
-use crate::rebuild::table::query::{called, find, name};
 use crate::rebuild::table::side::{Family, Side};
-use crate::sql::parse::{Token, parenthesised, render, split_list, tokenize};
+use crate::sql::parse::{Token, render, tokenize};
 use crate::sql::quoting::identifier;
+use crate::sql::walk::{called, find, name, parenthesised, split_list, split_parenthesised};
 
 /// The aggregate functions that give the same result however often they see a value.
 const IDEMPOTENT: [&str; 7] = ["min", "max", "any", "uniq", "uniqexact", "uniqcombined", "groupuniq"];
@@ -84,9 +84,9 @@ impl Reading<'_> {
         let mut merged = 0;
         for at in (0..tokens.len()).filter(|at| self.grouping.is_aggregate(&tokens[*at..])) {
             let function = plain(called(&tokens[at..]).unwrap_or_default());
-            let first = parenthesised(&tokens[at + 1..]).unwrap_or_default();
+            let (first, rest) = split_parenthesised(&tokens[at + 1..]).unwrap_or_default();
             // The first brackets of quantilesMerge(0.5)(state) have its parameters.
-            let arguments = tokens.get(at + first.len() + 3..).and_then(parenthesised).unwrap_or(first);
+            let arguments = parenthesised(rest).unwrap_or(first);
             let column = self.bare(split_list(arguments)[0]);
             if column.and_then(|it| self.source.merge_of(it)).as_ref() == Some(&function) {
                 merged += 1;

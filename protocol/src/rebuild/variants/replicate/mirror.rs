@@ -1,7 +1,7 @@
 //! Reads the engine of a database that shows the tables of another one, as Distributed tables would (Y-21).
 
 use crate::sql::lexer::{Token, lex};
-use crate::sql::parse::{parenthesised, split_list};
+use crate::sql::walk::{name_or_text, parenthesised, split_list};
 
 /// A database with the engine `Remote`, `RemoteSecure` or `Cluster`, as `system.databases` has it.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Deserialize)]
@@ -16,7 +16,7 @@ impl Mirror {
     pub(super) fn cluster(&self) -> Option<String> {
         let tokens = lex(&self.engine_full);
         match tokens.as_slice() {
-            [engine, _, cluster, ..] if engine.is_word("Cluster") => value(cluster).map(str::to_owned),
+            [engine, _, cluster, ..] if engine.is_word("Cluster") => name_or_text(cluster).map(str::to_owned),
             _ => None,
         }
     }
@@ -32,18 +32,11 @@ impl Mirror {
             }
             _ => None,
         });
-        value(source?).map(str::to_owned)
+        name_or_text(source?).map(str::to_owned)
     }
 
     pub(super) fn may_show(&self, database: &str) -> bool {
         self.source().is_none_or(|it| it == database)
-    }
-}
-
-fn value(token: &Token) -> Option<&str> {
-    match token {
-        Token::Word(text) | Token::Quoted(text) | Token::Text(text) => Some(text),
-        Token::Number(_) | Token::Symbol(_) => None,
     }
 }
 

@@ -2,25 +2,10 @@
 
 use crate::observation::rebuild::Table;
 use crate::sql::lexer::lex;
-use crate::sql::parse::{Token, split_list, table_elements};
+use crate::sql::parse::{Token, table_elements};
+use crate::sql::varying::Varying;
+use crate::sql::walk::{before_last_item, called, name, split_list};
 use std::collections::BTreeSet;
-
-/// The names of such functions begin like this, in lower case.
-const STAMPING: [&str; 13] = [
-    "now",
-    "today",
-    "yesterday",
-    "utc",
-    "cur",
-    "rand",
-    "canonicalrand",
-    "generate",
-    "hostname",
-    "fqdn",
-    "server",
-    "getmacro",
-    "queryid",
-];
 
 /// Gives the names that get such a value in any of these tables and views, by a default or an alias, also through one another.
 /// A name counts for all tables, because views pass most columns on under their own names.
@@ -37,17 +22,10 @@ pub(super) fn stamped<'a>(tables: impl Iterator<Item = &'a Table>) -> BTreeSet<S
 }
 
 fn is_stamped(value: &[Token], stamped: &BTreeSet<String>) -> bool {
-    value.iter().enumerate().any(|(at, token)| match (name_of(token), value.get(at + 1)) {
-        (Some(function), Some(Token::Symbol('('))) => {
-            STAMPING.iter().any(|it| function.to_lowercase().starts_with(it))
-        }
-        (Some(name), _) => stamped.contains(name) || name.starts_with("CURRENT_"),
-        (None, _) => false,
+    (0..value.len()).any(|at| match called(&value[at..]) {
+        Some(function) => Varying::Stamp.applies_to(function),
+        None => name(&value[at]).is_some_and(|it| stamped.contains(it) || it.starts_with("CURRENT_")),
     })
-}
-
-fn name_of(token: &Token) -> Option<&String> {
-    if let Token::Word(name) | Token::Quoted(name) = token { Some(name) } else { None }
 }
 
 fn defaults(create_query: &str) -> Vec<(String, Vec<Token>)> {
@@ -56,7 +34,7 @@ fn defaults(create_query: &str) -> Vec<(String, Vec<Token>)> {
         let start = column
             .iter()
             .position(|it| ["DEFAULT", "MATERIALIZED", "EPHEMERAL"].iter().any(|word| it.is_word(word)))?;
-        Some((name_of(column.first()?)?.clone(), column[start + 1..].to_vec()))
+        Some((name(column.first()?)?.to_owned(), column[start + 1..].to_vec()))
     };
     split_list(&elements).into_iter().filter_map(default).collect()
 }
@@ -65,17 +43,10 @@ fn defaults(create_query: &str) -> Vec<(String, Vec<Token>)> {
 fn aliases(create_query: &str) -> Vec<(String, Vec<Token>)> {
     let tokens = lex(create_query);
     let alias = |at: usize| {
-        let name = name_of(tokens.get(at + 1).filter(|_| tokens[at].is_word("AS"))?)?;
-        let mut depth = 0_i32;
-        let before = tokens[..at].iter().rposition(|it| {
-            depth += i32::from(matches!(it, Token::Symbol(')' | ']')))
-                - i32::from(matches!(it, Token::Symbol('(' | '[')));
-            let ends = *it == Token::Symbol(',')
-                || ["SELECT", "WITH", "FROM", "JOIN"].iter().any(|word| it.is_word(word));
-            depth < 0 || (depth == 0 && ends)
-        })?;
+        let alias = name(tokens.get(at + 1).filter(|_| tokens[at].is_word("AS"))?)?;
+        let before = before_last_item(&tokens[..at], &["SELECT", "WITH", "FROM", "JOIN"])?;
         let is_table = tokens[before].is_word("FROM") || tokens[before].is_word("JOIN");
-        (!is_table).then(|| (name.clone(), tokens[before + 1..at].to_vec()))
+        (!is_table).then(|| (alias.to_owned(), tokens[before + 1..at].to_vec()))
     };
     (0..tokens.len()).filter_map(alias).collect()
 }
