@@ -18,7 +18,7 @@ use publication_protocol::driver::rebuild::{Readiness, Request, Wish};
 use publication_protocol::rebuild::candidate::redesign::Redesign;
 use publication_protocol::rebuild::risk::Risk;
 use publication_protocol::record::Owner;
-use publication_protocol::record::rebuild::{Rebuild, Variant};
+use publication_protocol::record::rebuild::{Destination, Flow, Origin, Rebuild};
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::types::canonical::{Canonical, Digest};
 use publication_protocol::types::code::ErrorCode;
@@ -140,7 +140,6 @@ pub(crate) fn request(
         max_chunk_rows: spec.max_chunk_rows.and_then(|it| it.try_into().ok()),
         max_threads: spec.max_threads.and_then(|it| it.try_into().ok()),
         filter: spec.filter.clone(),
-        replicates: spec.replicate.is_some(),
         manual: spec.cutover == Some(Cutover::Manual),
         only_compares: cfg!(debug_assertions) && object.annotations().contains_key(ONLY_COMPARISON),
         threshold_halvings: if cfg!(debug_assertions) && object.annotations().contains_key(SMALL_THRESHOLDS) {
@@ -148,7 +147,7 @@ pub(crate) fn request(
         } else {
             0
         },
-        variant: variant(spec),
+        flow: flow(spec),
     })
 }
 
@@ -167,16 +166,20 @@ pub(crate) fn digest(object: &TableRebuild) -> Digest {
     of_object.text(&change.to_string()).digest()
 }
 
-/// The CRD allows only one of the two fields.
-pub(crate) fn variant(spec: &TableRebuildSpec) -> Variant<BTreeSet<String>, TableName> {
-    match (&spec.backfill, spec.rebalance.clone()) {
-        (Some(backfill), _) => Variant::Backfill(backfill.keep_partitions.iter().cloned().collect()),
-        (None, Some(it)) => Variant::Rebalance(TableName {
-            database: it.database.unwrap_or_else(|| spec.database.clone()),
-            table: it.distributed,
-        }),
-        (None, None) => Variant::Plain,
-    }
+/// Translates `backfill`, `rebalance` and `replicate`, of which the CRD allows only one.
+pub(crate) fn flow(spec: &TableRebuildSpec) -> Flow<BTreeSet<String>, TableName> {
+    let (origin, destination) = match (&spec.backfill, spec.rebalance.clone()) {
+        (Some(it), _) => {
+            (Origin::Views(it.keep_partitions.iter().cloned().collect()), Destination::SameShard)
+        }
+        (None, Some(it)) => {
+            let database = it.database.unwrap_or_else(|| spec.database.clone());
+            (Origin::Target, Destination::ByKey(TableName { database, table: it.distributed }))
+        }
+        (None, None) if spec.replicate.is_some() => (Origin::Copies, Destination::SameShard),
+        (None, None) => (Origin::Target, Destination::SameShard),
+    };
+    Flow { origin, destination }
 }
 
 fn bytes(quantity: &IntOrString) -> Option<u64> {
@@ -213,7 +216,7 @@ pub(crate) async fn permit(
         let message = format!("clusterRef: the access entry for database {database} has no rebuildUser; ask the platform to add one, which `init --rebuilds` does");
         Rule::Y1.blocks(ErrorCode::ReferenceDenied, message)
     })?;
-    if request.variant.crosses_shards() && cluster.additions().accept.internal_replication_off {
+    if request.flow.destination.crosses_shards() && cluster.additions().accept.internal_replication_off {
         let message = "rebalance: without internal_replication, each replica would store every moved row again; turn it on, and remove accept.internalReplicationOff";
         return Err(Rule::Y14.blocks(ErrorCode::UnsupportedTopology, message));
     }
@@ -253,11 +256,10 @@ pub(crate) fn from_record(record: &Rebuild, root: RootId, wish: Wish) -> Request
         max_chunk_rows: None,
         max_threads: None,
         filter: None,
-        replicates: record.replicates,
         manual: true,
         only_compares: false,
         threshold_halvings: 0,
-        variant: Variant::Plain,
+        flow: Flow { origin: if record.replicates { Origin::Copies } else { Origin::Target }, ..Flow::PLAIN },
     }
 }
 

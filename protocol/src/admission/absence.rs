@@ -78,7 +78,7 @@ impl Absence {
             (has_references, "the table has references"),
             (terms.distribute_by.is_some(), "it has distributeBy"),
             (
-                record.generations().iter().any(|it| it.rebalanced),
+                record.generations().iter().any(|it| it.rows_moved),
                 "a rebalance or replicate has moved rows between the servers",
             ),
             (!is_recorded, "the replicas have changed since the table was retained"),

@@ -5,7 +5,7 @@ use crate::admission::preflight::PreflightAnswer;
 use crate::authority::read::AuthorityRead;
 use crate::observation::rebuild::{Both, Table, TableSnapshot};
 use crate::observation::unread::read_failures;
-use crate::record::rebuild::{Rebuild, Rebuilt, Stage, Variant};
+use crate::record::rebuild::{Rebuild, Rebuilt, Stage};
 use crate::record::{Extension, Owner};
 use crate::sql::marks::Mark;
 use crate::types::cause::FindingCause;
@@ -55,7 +55,7 @@ impl Terms {
         };
         gate.record = record.filter(is_own).map(Box::new);
         // The candidate of a union has the rows of every plain copy, and the rebuild has checked its Keeper paths (Y-21).
-        self.unreplicated_targets |= gate.record.as_ref().is_some_and(|it| it.variant == Variant::Union);
+        self.unreplicated_targets |= gate.record.as_ref().is_some_and(|it| it.flow.origin.unites_copies());
         self.checks.rebuild = gate.record.as_deref().map(Rebuild::binding);
         Ok(())
     }

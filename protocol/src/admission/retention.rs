@@ -62,7 +62,7 @@ pub(crate) fn restored<'a>(
 pub(crate) fn check_undivided(kept: &Retained, recorded: &Inventory) -> Result<(), Finding> {
     let were_copies = kept.identities.iter().flatten().all(|it| !it.is_replicated())
         && recorded.shards().iter().any(|shard| shard.len() > 1);
-    if !(kept.rebalanced && were_copies) {
+    if !(kept.rows_moved && were_copies) {
         return Ok(());
     }
     let message = format!(

@@ -154,7 +154,7 @@ impl<C: ControlTable, K: Catalog, E: Environment> Pruner<'_, C, K, E> {
             partitions: Vec::new(),
             placed: false,
             rebuilt: false,
-            rebalanced: false,
+            rows_moved: false,
         };
         let planned = PlannedMove { over: last, generation, to: Destination::Dropped, leftover: true };
         let write = planned.record(&intent, (cluster, database), &answer, (now, &random))?;

@@ -119,8 +119,8 @@ pub struct Retained {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) rebuilt: bool,
     /// Y-14: its rows are on other shards than those of the table that replaced it.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) rebalanced: bool,
+    #[serde(default, rename = "rebalanced", skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) rows_moved: bool,
 }
 
 impl Extension {

@@ -178,7 +178,7 @@ impl FullRecord {
             partitions: partial.partitions.clone(),
             placed: false,
             rebuilt: false,
-            rebalanced: false,
+            rows_moved: false,
         })
     }
 

@@ -168,8 +168,8 @@ impl FullRecord {
                 kept.name = name;
             }
         } else if self.phase == Phase::Completed {
-            let rebalanced = self.extension.rebuild.as_ref().is_some_and(|it| it.rebalanced)
-                || (restores.is_some() && all.iter().any(|kept| kept.rebalanced));
+            let rows_moved = self.extension.rebuild.as_ref().is_some_and(|it| it.rows_moved)
+                || (restores.is_some() && all.iter().any(|kept| kept.rows_moved));
             all.retain(|kept| Some(kept.operation) != *restores);
             let retired_ms = self.last_dispatch().map_or(0, |last| last.at_ms);
             all.extend(name.zip(*seconds).map(|(name, seconds)| {
@@ -183,7 +183,7 @@ impl FullRecord {
                     partitions: Vec::new(),
                     placed: !self.extension.others.is_empty(),
                     rebuilt: self.extension.rebuild.is_some(),
-                    rebalanced,
+                    rows_moved,
                 }
             }));
         } else if let Some(repair) = self.extension.repair.as_deref().filter(|repair| repair.is_reverted()) {

@@ -140,8 +140,8 @@ struct Retained {
     placed: bool,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     rebuilt: bool,
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    rebalanced: bool,
+    #[serde(default, rename = "rebalanced", skip_serializing_if = "std::ops::Not::not")]
+    rows_moved: bool,
 }
 
 impl Stored {
@@ -162,7 +162,7 @@ impl Stored {
             partitions: kept.partitions.clone(),
             placed: kept.placed,
             rebuilt: kept.rebuilt,
-            rebalanced: kept.rebalanced,
+            rows_moved: kept.rows_moved,
             until_ms: kept.until_ms,
             identities: kept.identities.iter().map(|identity| identity.as_ref().map(&mut index)).collect(),
         });
@@ -237,7 +237,7 @@ impl TryFrom<Stored> for (Payload, Extension) {
             partitions: kept.partitions,
             placed: kept.placed,
             rebuilt: kept.rebuilt,
-            rebalanced: kept.rebalanced,
+            rows_moved: kept.rows_moved,
             until_ms: kept.until_ms,
             identities: kept.identities.into_iter().map(|index| index.map(generation)).collect(),
         });
@@ -318,7 +318,7 @@ impl Stored {
                 partitions: Vec::new(),
                 placed: !self.others.is_empty(),
                 rebuilt: self.rebuild.is_some(),
-                rebalanced: self.rebuild.is_some() || self.retained.iter().any(|it| it.rebalanced),
+                rows_moved: self.rebuild.is_some() || self.retained.iter().any(|it| it.rows_moved),
                 identities: vec![self.generations.len().checked_sub(1); self.desired.len()],
             });
         }

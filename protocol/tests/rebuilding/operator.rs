@@ -100,13 +100,12 @@ impl Objects {
             accepted: self.accepted.clone(),
             max_pause_ms: self.max_pause_ms,
             bytes_per_second: None,
-            replicates: false,
             manual: self.is_manual,
             only_compares: self.only_compares,
             threshold_halvings: 0,
             workload: (task == Task::HeldRebuild).then(|| WORKLOAD.to_owned()),
             definition: None,
-            variant: task.variant(),
+            flow: task.flow(),
         }
     }
 

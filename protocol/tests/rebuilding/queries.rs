@@ -121,7 +121,7 @@ impl Queries<'_> {
 
     fn landed_hash(&self, id: u64) -> u64 {
         let is_misplaced = self.task.shard_of_row(id) != shard_of_server(self.at);
-        if is_misplaced && self.method.variant.crosses_shards() { 0 } else { hash(&id) }
+        if is_misplaced && self.method.destination.crosses_shards() { 0 } else { hash(&id) }
     }
 }
 

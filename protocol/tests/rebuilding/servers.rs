@@ -134,7 +134,7 @@ impl Servers {
         let mut parts: BTreeMap<Place, Vec<u64>> = BTreeMap::new();
         for &id in ids.iter().filter(|id| self.task.keeps(**id)) {
             let to = match self.task.shard_of_row(id) {
-                shard if shard == shard_of_server(at) || method.variant.rebalance().is_none() => at,
+                shard if shard == shard_of_server(at) || method.destination.sharding().is_none() => at,
                 shard => running_replica(world, shard, hash(&ids)).ok_or(ALL_CONNECTION_TRIES_FAILED)?,
             };
             let table = candidate_on(to)?;
@@ -174,7 +174,7 @@ pub fn number_of(world: &Inner, at: usize, name: &TableName) -> Result<u64, u32>
 
 /// A backfill puts the number of the view before the id of each partition.
 pub fn in_its_source(method: &Method, chunk: &Chunk) -> Chunk {
-    let prefix = method.feed.as_ref().map_or("", |feed| &feed.prefix);
+    let prefix = method.feed().map_or("", |feed| &feed.prefix);
     let own =
         chunk.ranges.iter().filter_map(|(id, it)| Some((id.strip_prefix(prefix)?.to_owned(), it.clone())));
     Chunk { ranges: own.collect(), ..chunk.clone() }

@@ -5,7 +5,7 @@ use crate::support::build::{OLD, TARGET};
 use crate::support::facts::table;
 use publication_protocol::admission::activity::Forwarder;
 use publication_protocol::observation::rebuild::Table;
-use publication_protocol::record::rebuild::Variant;
+use publication_protocol::record::rebuild::{Destination, Flow, Origin};
 use publication_protocol::sql::parse::TableName;
 use std::collections::BTreeSet;
 
@@ -67,11 +67,15 @@ impl Task {
         if self.is_sharded() { id as usize / 4 % TWO_SHARDS.len() } else { 0 }
     }
 
-    pub fn variant(self) -> Variant<BTreeSet<String>, TableName> {
+    pub fn flow(self) -> Flow<BTreeSet<String>, TableName> {
         match self {
-            Self::Rebuild | Self::HeldRebuild => Variant::Plain,
-            Self::Backfill | Self::ForwardedBackfill => Variant::Backfill(BTreeSet::new()),
-            Self::Rebalance => Variant::Rebalance(table("db", DISTRIBUTED)),
+            Self::Rebuild | Self::HeldRebuild => Flow::PLAIN,
+            Self::Backfill | Self::ForwardedBackfill => {
+                Flow { origin: Origin::Views(BTreeSet::new()), ..Flow::PLAIN }
+            }
+            Self::Rebalance => {
+                Flow { destination: Destination::ByKey(table("db", DISTRIBUTED)), ..Flow::PLAIN }
+            }
         }
     }
 

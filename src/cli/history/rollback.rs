@@ -12,11 +12,9 @@ use crate::cli::printed::shell_word;
 use crate::cli::publish::{Connection, Place, adjust};
 use crate::cli::submit::{Options, Rows, Spec, Submission, duration};
 use crate::cli::target::Table;
-use crate::cluster_access::rebuild::variant;
 use crate::loader::{Adjustment, Reversal, Session, Target};
 use clap::Args as ClapArgs;
 use clap::builder::NonEmptyStringValueParser;
-use publication_protocol::record::rebuild::Variant;
 use publication_protocol::types::identity::{CANDIDATE_INFIX, PARTITION_INFIX};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -215,15 +213,15 @@ async fn how_to_keep(submission: &Submission<'_>, table: &Table, old: &str) -> R
     }
     let which = format!("{} -n {}", shell_word(&table.name()), submission.namespace());
     let undo = format!("run `publication-operator rebuild {which} --undo`");
-    Ok(match rebuild.map(|it| variant(&it.spec)) {
-        Some(Variant::Plain) => format!("To keep them, {undo}"),
-        Some(Variant::Backfill(_)) => {
+    Ok(match rebuild.map(|it| &it.spec) {
+        Some(spec) if spec.backfill.is_some() => {
             format!("To keep them, restore the views, and run `publication-operator backfill {which}`")
         }
-        Some(Variant::Rebalance(_)) => format!(
+        Some(spec) if spec.rebalance.is_some() => format!(
             "To keep them, restore the sharding key or the weights, and run `publication-operator rebalance {which} --accept MixedReads`"
         ),
-        _ => format!("To keep them and take back only a change of the definition, {undo}"),
+        Some(_) => format!("To keep them, {undo}"),
+        None => format!("To keep them and take back only a change of the definition, {undo}"),
     })
 }
 

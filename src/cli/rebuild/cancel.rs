@@ -7,12 +7,11 @@ use crate::cli::exit::NOT_FINISHED;
 use crate::cli::failure::Stop;
 use crate::cli::output::note;
 use crate::cli::printed::shell_word;
-use crate::cluster_access::rebuild::{candidate, publication, variant};
+use crate::cluster_access::rebuild::{candidate, flow, publication};
 use crate::kubernetes::result::is_restored;
 use crate::loader::{Candidate, Route};
 use kube::ResourceExt;
 use kube::api::{DeleteParams, Preconditions};
-use publication_protocol::record::rebuild::Variant;
 use std::time::{Duration, Instant};
 
 /// The UUIDs of the candidate that this command has created. After an EXCHANGE its name holds a table with another.
@@ -24,7 +23,7 @@ pub(super) async fn cancel(subject: &Subject<'_>, object: &TableRebuild) -> Resu
     let (name, table) = (object.name_any(), &subject.table);
     let switched = || {
         let mut why = format!("{} has been switched already", table.name());
-        if variant(&object.spec) == Variant::Plain {
+        if !flow(&object.spec).has_work_of_its_own() {
             why += &format!(". To go back, run `{} --undo`", subject.command());
         }
         Err(Stop::Refused(why))

@@ -13,7 +13,7 @@ use crate::cli::failure::Stop;
 use crate::cli::output::{Format, note, tell};
 use crate::cli::publish::{Line, draw};
 use crate::cli::target::{Table, has_ended};
-use crate::cluster_access::rebuild::{candidate, variant};
+use crate::cluster_access::rebuild::candidate;
 use crate::kubernetes::result::is_restored;
 use crate::presentation::text::screen;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
@@ -356,7 +356,7 @@ fn left_behind(object: &TableRebuild, status: &TableRebuildStatus) -> String {
 
 fn switched(object: &TableRebuild, status: &TableRebuildStatus) -> String {
     let shown = |ms: &i64| seconds(Duration::from_millis(ms.unsigned_abs()));
-    let (has, more) = if variant(&object.spec).runs_views() {
+    let (has, more) = if object.spec.backfill.is_some() {
         ("the rows of its views on every replica", String::new())
     } else if let Some(mixed) = status.mixed_reads_milliseconds.as_ref().map(shown) {
         ("each row on its shard", format!("\nReads across shards could be wrong for at most {mixed}."))

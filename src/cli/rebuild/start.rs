@@ -9,9 +9,9 @@ use crate::cli::confirm;
 use crate::cli::failure::Stop;
 use crate::cli::output::note;
 use crate::cli::submit::labelled;
-use crate::cluster_access::rebuild::variant;
+use crate::cluster_access::rebuild::flow;
 use kube::ResourceExt;
-use publication_protocol::record::rebuild::Variant;
+use publication_protocol::record::rebuild::Flow;
 use publication_protocol::types::canonical::Canonical;
 use serde_json::{Value, json};
 use std::io::stderr;
@@ -79,8 +79,7 @@ async fn join(
         && spec.drop_columns == subject.args.drop_column
         && spec.filter == subject.args.filter
         && spec.columns.is_empty()
-        && spec.replicate.is_none()
-        && variant(spec) == Variant::Plain;
+        && flow(spec) == Flow::PLAIN;
     if !(subject.args.if_changed && is_equal) {
         return Err(Stop::Refused(format!(
             "TableRebuild {name} is rebuilding {} already. Follow it with `{}`, or add --cancel to that",

@@ -5,11 +5,9 @@ use super::{Args, EXIT_CODES, act, has_ended};
 use crate::api::TableRebuildSpec;
 use crate::cli::exit::{self, usage_error};
 use crate::cli::failure::Stop;
-use crate::cluster_access::rebuild::variant;
 use clap::Arg;
 use clap::builder::Resettable;
 use kube::ResourceExt;
-use publication_protocol::record::rebuild::Variant;
 use std::process::ExitCode;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -24,9 +22,9 @@ type Foreign = (&'static str, fn(&Args) -> bool);
 
 /// Gives the name of the command that starts a rebuild of this kind.
 pub(in crate::cli) fn command_of(spec: &TableRebuildSpec) -> &'static str {
-    match variant(spec) {
-        Variant::Backfill(_) => Task::Backfill.name(),
-        Variant::Rebalance(_) => Task::Rebalance.name(),
+    match spec {
+        _ if spec.backfill.is_some() => Task::Backfill.name(),
+        _ if spec.rebalance.is_some() => Task::Rebalance.name(),
         _ if spec.replicate.is_some() => Task::Replicate.name(),
         _ => "rebuild",
     }

@@ -126,7 +126,7 @@ pub(super) fn copying(method: &Method, chunk: &Chunk, effort: Effort, server: &S
         ("parts_to_delay_insert", 100_000),
         ("parts_to_throw_insert", 100_000),
     ]));
-    if method.variant.crosses_shards() {
+    if method.destination.crosses_shards() {
         all.extend(numbers(&[
             ("distributed_foreground_insert", 1),
             ("distributed_background_insert_timeout", 0),

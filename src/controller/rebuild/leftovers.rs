@@ -1,7 +1,7 @@
 //! Says which settings a deleted rebuild leaves on its tables. Without the PublicationCluster, the operator cannot reach them.
 
 use crate::api::{RebuildPhase, TableRebuild};
-use crate::cluster_access::rebuild::{candidate, cluster_of, variant};
+use crate::cluster_access::rebuild::{candidate, cluster_of, flow};
 use crate::kubernetes::events::{event, record};
 use kube::runtime::events::{EventType, Recorder};
 use kube::{Resource, ResourceExt};
@@ -22,7 +22,7 @@ fn note(object: &TableRebuild) -> Option<String> {
     let phase = status.phase.filter(|it| !matches!(it, RebuildPhase::Pending | RebuildPhase::Completed))?;
     let cluster = format!("{}/{}", cluster.namespace.unwrap_or_default(), cluster.name);
     let (database, target) = (&spec.database, &spec.target);
-    let sources = if variant(spec).runs_views() { ", on the sources of its views" } else { "" };
+    let sources = if flow(spec).origin.runs_views() { ", on the sources of its views" } else { "" };
     let marks = format!(
         "{} on {database}.{target}{sources} and on the candidate {}, and {} on the candidate",
         Mark::Numbering.text(),

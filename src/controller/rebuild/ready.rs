@@ -45,7 +45,9 @@ fn succeeded(status: &TableRebuildStatus, view: &View) -> (Reason, String) {
                 "the table has this definition already, so nothing was copied".to_owned(),
             );
         }
-        Some(record) if record.variant.runs_views() => "what the views give for every row of their sources",
+        Some(record) if record.flow.origin.runs_views() => {
+            "what the views give for every row of their sources"
+        }
         _ if !status.copies.is_empty() => "the rows of all copies in its shard",
         _ => "every row of the old one",
     };

@@ -15,7 +15,7 @@ use crate::rebuild::chunks::sources::{Source, design, prefix_of};
 use crate::rebuild::chunks::unit::Unit;
 use crate::rebuild::method::Method;
 use crate::rebuild::method::copies::Copies;
-use crate::record::rebuild::{Backfilling, Group, Rebuild, Route};
+use crate::record::rebuild::{Group, Rebuild, Route, StoredViews};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::{Names, ServerUuid};
@@ -55,7 +55,7 @@ impl<'a> Copier<'a> {
         }
         let first = |group: &Group| {
             let Pair { server, tables } = *pairs.iter().find(|pair| pair.group() == group.tables)?;
-            let source = Source::parts(&Source::all(&record.variant, server, tables.old));
+            let source = Source::parts(&Source::all(&record.flow, server, tables.old));
             let owner = record.groups.iter().find(|it| it.tables.new == group.tables.new)?;
             Some(Self { server, tables, source, owns_candidate: owner.tables == group.tables })
         };
@@ -76,7 +76,7 @@ impl<'a> Copier<'a> {
 pub(super) const VIEW_CHANGED: &str = "a view or its source changed during the backfill";
 
 fn check_views(record: &Rebuild, snapshot: &TableSnapshot) -> Step<()> {
-    let Some(Backfilling { routes, design: recorded, source_uuids, .. }) = record.variant.backfill() else {
+    let Some(StoredViews { routes, design: recorded, source_uuids, .. }) = record.flow.origin.views() else {
         return Ok(());
     };
     let was_recreated =
@@ -114,7 +114,7 @@ pub(super) async fn uncommitted(run: &Run<'_, impl RebuildPort>, copiers: &[Copi
     let mut paths = Vec::new();
     let mut owners = Vec::new();
     for (at, Copier { server, tables, .. }) in copiers.iter().enumerate() {
-        for source in Source::all(&run.record.variant, server, tables.old) {
+        for source in Source::all(&run.record.flow, server, tables.old) {
             // A table that is not replicated numbers a block as it commits it.
             let Some(path) = &source.table.keeper_path else { continue };
             paths.push((server.uuid.clone(), path.clone()));

@@ -8,10 +8,8 @@ use super::request::Request;
 use super::run::Run;
 use super::settings::LATE_MS;
 use super::stop::{Step, Stop, waits};
-use crate::admission::inventory;
-use crate::driver::examination::admission_ask;
+use super::survey::check_copies;
 use crate::driver::intent::invariant;
-use crate::driver::ports::Catalog;
 use crate::observation::rebuild::{Server, SnapshotRequest, Table, TableSnapshot};
 use crate::rebuild::candidate::redesign::difference::{difference, own_elements};
 use crate::rebuild::candidate::redesign::limits::{
@@ -19,12 +17,7 @@ use crate::rebuild::candidate::redesign::limits::{
 };
 use crate::rebuild::candidate::redesign::{Redesign, Refusal, invalid, shape_of};
 use crate::rebuild::method::Method;
-use crate::rebuild::method::copies::Copies;
-use crate::rebuild::variants::replicate::definition::check_copies;
-use crate::rebuild::variants::replicate::obstacles::{
-    check_database, check_keeper_paths, check_not_refreshable,
-};
-use crate::record::rebuild::{Creation, Rebuild, Variant};
+use crate::record::rebuild::{Creation, Origin, Rebuild};
 use crate::sql::engine::Engine;
 use crate::sql::parse::TableName;
 use crate::sql::quoting::literal;
@@ -47,8 +40,9 @@ pub(super) async fn prepare(
     redesign: &Redesign,
 ) -> Result<Creation, Finding> {
     let snapshot = definitions(port, &request.names).await?;
-    if request.replicates {
-        check_replicable(port, &request.names, &snapshot).await?;
+    match request.flow.origin {
+        Origin::Copies => check_copies(port, &request.names, &snapshot).await?,
+        Origin::Target | Origin::Views(_) => {}
     }
     let targets = targets(&request.names, &snapshot)?;
     let &(server, target) = targets.first().ok_or_else(invariant)?;
@@ -93,11 +87,13 @@ pub(super) async fn prepare(
         }
     }
     new.keep_deduplication_of(&old);
-    if request.replicates && old.is_replicated {
-        new.is_replicated = true;
-    } else if request.replicates {
-        let configuration = port.configurations().await?.remove(&server.uuid).ok_or_else(invariant)?;
-        new.replicate(&configuration.plain_window);
+    match request.flow.origin {
+        Origin::Copies if old.is_replicated => new.is_replicated = true,
+        Origin::Copies => {
+            let configuration = port.configurations().await?.remove(&server.uuid).ok_or_else(invariant)?;
+            new.replicate(&configuration.plain_window);
+        }
+        Origin::Target | Origin::Views(_) => {}
     }
     let hex = FenceToken::draw(&port.random()).to_string();
     Ok(Creation {
@@ -106,26 +102,6 @@ pub(super) async fn prepare(
         is_replicated: new.is_replicated,
         target_designs: targets.iter().map(|(_, it)| it.design()).collect(),
     })
-}
-
-/// Y-21: fails unless every server has the same plain table, or each shard has it replicated already.
-async fn check_replicable(
-    port: &impl RebuildPort,
-    names: &Names,
-    snapshot: &TableSnapshot,
-) -> Result<(), Finding> {
-    let target = SnapshotRequest::of(names).target;
-    let tables = snapshot.among(std::slice::from_ref(&target));
-    tables.iter().try_for_each(|(_, it)| check_not_refreshable(it))?;
-    // `check_request` says which table to name instead of a view or a Distributed table.
-    if tables.iter().any(|(_, it)| it.name_instead(&names.cluster).is_some()) {
-        return Ok(());
-    }
-    let answer = port.catalog().members(&admission_ask(names)).await;
-    let members = inventory(&names.cluster, true, &answer)?;
-    check_database(&names.database, &members, &answer)?;
-    check_keeper_paths(&tables, &Copies::of(&members, |_| 0))?;
-    check_copies(&target, snapshot)
 }
 
 /// Says where the server has found the mistake, or else how to find out.
@@ -170,7 +146,7 @@ fn check_request(request: &Request, snapshot: &TableSnapshot, target: &Table) ->
     let mut tables = snapshot.servers.iter().flat_map(|it| &it.tables);
     match tables.find_map(|it| it.failed_audit(&names.target, &names.cluster)) {
         // A backfill or a rebalance never ends as unchanged, and may be the repair.
-        Some(why) if request.variant == Variant::Plain => {
+        Some(why) if !request.flow.has_work_of_its_own() => {
             Err(Rule::Y8.blocks(ErrorCode::IdentityDrift, format!("target: {why}")))
         }
         _ => Ok(()),
@@ -242,13 +218,13 @@ fn new_table(name: &TableName, creation: &Creation, target: &Table) -> Result<Ne
 fn not_created(port: &impl RebuildPort, request: &Request, server: &Server, error: QueryError) -> Stop {
     let why = refused("the CREATE of the candidate", &server.label, error);
     match (why.code, &request.definition) {
-        (ErrorCode::AccessDenied, _) if request.replicates => Stop::Wait(why.remedied(
+        (ErrorCode::AccessDenied, _) if request.flow.origin.unites_copies() => Stop::Wait(why.remedied(
             "The rebuildUser may not create tables. The platform team allows that with the statements that `grants --replicate` prints.",
         )),
         (ErrorCode::AccessDenied, _) => Stop::Wait(why.remedied(
             "The rebuildUser may not create tables. The platform team allows that with the statements that `grants --rebuild-creates` prints. Or create the candidate with your own ClickHouse login.",
         )),
-        (ErrorCode::CapabilityMissing, _) if request.replicates => {
+        (ErrorCode::CapabilityMissing, _) if request.flow.origin.unites_copies() => {
             let message = format!(
                 "replicate: {} refuses the replicated table with {error}; each server needs the macro shard, and a value of the macro replica that no other of its shard has",
                 server.label
@@ -279,7 +255,7 @@ async fn has_work(run: &Run<'_, impl RebuildPort>, pairs: &[Pair<'_>]) -> Step<b
     if let Some(why) = super::repeat::refusal(&run.journal, run.request, differs).await? {
         return Err(Stop::Fail(why));
     }
-    Ok(differs || run.request.variant != Variant::Plain || run.request.filter.is_some())
+    Ok(differs || run.request.flow.has_work_of_its_own() || run.request.filter.is_some())
 }
 
 /// The definition was made from the target's and checked against it, so the switch would undo a later ALTER.

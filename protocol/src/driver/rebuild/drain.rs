@@ -41,7 +41,7 @@ pub(super) async fn drain(run: &Run<'_, impl RebuildPort>, background: &Backgrou
 
 /// Y-12: a result that is still queued at the switch would reach the new table, which has it already. The sources must be paused.
 pub(super) async fn deliver_results(run: &mut Run<'_, impl RebuildPort>, survey: &Survey) -> Step<()> {
-    let queues = Vec::from_iter(survey.variant.routes().iter().filter_map(|it| it.through.as_ref()));
+    let queues = Vec::from_iter(survey.flow.origin.routes().iter().filter_map(|it| it.through.as_ref()));
     if queues.is_empty() {
         return Ok(());
     }
@@ -60,8 +60,8 @@ pub(super) async fn deliver_results(run: &mut Run<'_, impl RebuildPort>, survey:
 /// Y-14: an insert that was queued before the shards changed would reach the wrong one after the switch.
 pub(super) async fn send_queued_inserts(run: &mut Run<'_, impl RebuildPort>, survey: &Survey) -> Step<()> {
     let is_due = |name: &TableName| {
-        (survey.variant.crosses_shards() && survey.holding.contains(name))
-            || survey.variant.routes().iter().any(|it| it.through.as_ref() == Some(name))
+        (survey.flow.destination.crosses_shards() && survey.holding.contains(name))
+            || survey.flow.origin.routes().iter().any(|it| it.through.as_ref() == Some(name))
     };
     let mut queues = Vec::new();
     for server in &survey.snapshot.servers {

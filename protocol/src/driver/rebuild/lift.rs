@@ -12,7 +12,7 @@ use super::run::Run;
 use super::settings::{Change, alter, set_rates};
 use super::stop::{POLL_MS, Step, Stop, waits};
 use crate::observation::rebuild::{SnapshotRequest, TableSnapshot};
-use crate::record::rebuild::{Ending, Stage, Variant, table_names};
+use crate::record::rebuild::{Ending, Stage, table_names};
 use crate::sql::marks::Mark;
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
@@ -110,7 +110,7 @@ impl<P: RebuildPort> Lifting<'_, '_, P> {
         let begun = self.run.port.now();
         let fate = fence(self.run).await?;
         let record = &self.run.record;
-        let sources = record.variant.routes().iter().map(|it| it.source.clone());
+        let sources = record.flow.origin.routes().iter().map(|it| it.source.clone());
         let others = record.feeding_levels().into_iter().flatten().chain(sources).collect();
         let snapshot = self.run.port.snapshot(&SnapshotRequest::hurried(&record.names, others)).await;
         self.note_the_outcome(fate, &snapshot);
@@ -152,8 +152,8 @@ impl<P: RebuildPort> Lifting<'_, '_, P> {
             record.ending = Some(Ending::failed(&Rule::J2.blocks(ErrorCode::OutcomeUnknown, message)));
         }
         let have_all_switched = Restoring { record, fate, snapshot }.have_all_switched();
-        if have_all_switched && let Variant::Rebalance(rebalance) = &mut record.variant {
-            rebalance.switched_ms.get_or_insert(self.run.port.now().wall_ms);
+        if have_all_switched && let Some(sharding) = record.flow.destination.sharding_mut() {
+            sharding.switched_ms.get_or_insert(self.run.port.now().wall_ms);
         }
     }
 

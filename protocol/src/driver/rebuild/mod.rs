@@ -217,7 +217,9 @@ async fn with_record<P: RebuildPort>(port: &P, request: &Request, memory: &mut M
             _ if run.record.is_filtered != request.filter.is_some() => Err(Stop::Fail(filter::invalid(
                 "an operator or a CRD that does not know this field has ignored it; the target is as it was, so start again",
             ))),
-            _ if run.record.replicates != request.replicates => Err(Stop::Fail(ignored_replicate())),
+            _ if run.record.replicates != request.flow.origin.unites_copies() => {
+                Err(Stop::Fail(ignored_replicate()))
+            }
             Some(creation) => start::with_own_candidate(&mut run, &creation, &mut steps.surveyor).await,
             None => steps.advance(&mut run).await,
         };

@@ -18,7 +18,7 @@ use crate::observation::rebuild::{Both, SnapshotRequest};
 use crate::rebuild::changes::expiry::expiring_parts;
 use crate::rebuild::chunks::chunk::uncopied;
 use crate::record::Owner;
-use crate::record::rebuild::{Rebuild, Seal, Variant, Watermark};
+use crate::record::rebuild::{Rebuild, Seal, Watermark};
 use crate::sql::marks::Mark;
 use crate::sql::parse::TableName;
 use crate::types::identity::Names;
@@ -147,8 +147,8 @@ impl<P: RebuildPort> Switch<'_, '_, P> {
     }
 
     fn note_unswitched(&mut self, at_ms: u64) {
-        if let Variant::Rebalance(rebalance) = &mut self.run.record.variant {
-            rebalance.unswitched_ms = at_ms;
+        if let Some(sharding) = self.run.record.flow.destination.sharding_mut() {
+            sharding.unswitched_ms = at_ms;
         }
     }
 
@@ -200,7 +200,7 @@ impl<P: RebuildPort> Switch<'_, '_, P> {
                 versions: parts.map(|it| it.version(run.record.counted)),
                 rows: parts.map(Parts::rows),
                 gaps: parts.old.gaps(),
-                target: run.record.variant.runs_views().then(|| Watermark::at_the_end(parts.old)),
+                target: run.record.flow.origin.runs_views().then(|| Watermark::at_the_end(parts.old)),
                 contents,
                 expiring: expiring_parts(parts.old, copier.server.now_seconds(), copiers.len()),
             });

@@ -157,7 +157,7 @@ pub(super) async fn hidden_changes(
 ) -> Result<Vec<Logged>, Finding> {
     flush(port).await?;
     let names = &record.names;
-    let copies_the_target = record.variant.backfill().is_none_or(|it| !it.kept.is_empty());
+    let copies_the_target = record.flow.origin.views().is_none_or(|it| !it.kept.is_empty());
     let has_repeated_a_delete =
         record.groups.iter().flat_map(|it| it.copied.values()).any(|it| it.is_inferred);
     // Other engines are copied in whole parts, so the block numbers of an attached one do not matter.

@@ -11,7 +11,6 @@ use crate::rebuild::chunks::chunk::Chunk;
 use crate::rebuild::comparison::division::{Border, Grouping, Keys, SAMPLES};
 use crate::rebuild::method::Method;
 use crate::rebuild::table::expression::names;
-use crate::rebuild::variants::backfill;
 use crate::sql::walk::functions;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -143,7 +142,7 @@ impl<P: RebuildPort> Reader<'_, P> {
         chunk: &Chunk,
         effort: Effort,
     ) -> Result<Option<Finding>, Failure> {
-        let Some(feed) = self.method.feed.as_ref().filter(|it| it.zones.len() > 1) else { return Ok(None) };
+        let Some(feed) = self.method.feed().filter(|it| it.zones.len() > 1) else { return Ok(None) };
         let checksum =
             |zone: &String| self.read(Question::InZone { chunk: chunk.clone(), zone: zone.clone() }, effort);
         for _ in 0..ZONE_TRIES {
@@ -156,14 +155,14 @@ impl<P: RebuildPort> Reader<'_, P> {
         let why = format!(
             "its result depends on session_timezone, and its writers and the rebuildUser have these zones: {zones}"
         );
-        Ok(Some(backfill::refused(&feed.view, why).remedied(
+        Ok(Some(feed.refused(why).remedied(
         "Name the time zone in the view's query and start again, or give the rebuildUser the session_timezone that all writers have.",
     )))
     }
 
     /// Says why these rows do not fit the candidate. The server's message may quote a value, so the column is found by trying each.
     pub(super) async fn misfit(&self, chunk: &Chunk, error: QueryError) -> Finding {
-        if let Some(feed) = self.method.feed.as_ref().filter(|_| error == Code(OVERFLOW)) {
+        if let Some(feed) = self.method.feed().filter(|_| error == Code(OVERFLOW)) {
             return feed.overflow();
         }
         let inserted = &self.method.mapping.inserted;

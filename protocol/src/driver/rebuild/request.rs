@@ -6,7 +6,7 @@ use crate::rebuild::candidate::redesign::Redesign;
 use crate::rebuild::method::Terms;
 use crate::rebuild::risk::Risk;
 use crate::record::Owner;
-use crate::record::rebuild::Variant;
+use crate::record::rebuild::Flow;
 use crate::sql::parse::TableName;
 use crate::types::canonical::Digest;
 use crate::types::cause::FindingCause;
@@ -45,16 +45,15 @@ pub struct Request {
     pub max_threads: Option<u64>,
     /// The condition in `spec.where`.
     pub filter: Option<String>,
-    /// The spec has `replicate`. The variant is then `Plain`, because only the survey finds out whether there are copies to unite.
-    pub replicates: bool,
     /// The spec has `cutover: Manual`, so no pause begins.
     pub manual: bool,
     /// Only tests set this. Nothing but the comparison then notices that copied rows have changed.
     pub only_compares: bool,
     /// Only tests set this. The sizes from which a table counts as large are halved so often.
     pub threshold_halvings: u32,
-    /// A backfill has the partitions to keep, and a rebalance its Distributed table.
-    pub variant: Variant<BTreeSet<String>, TableName>,
+    /// Views come with the partitions to keep, and a sharding key with the name of its Distributed table. Only the survey finds out
+    /// whether a shard has several copies to unite.
+    pub flow: Flow<BTreeSet<String>, TableName>,
 }
 
 impl Request {
@@ -65,7 +64,7 @@ impl Request {
 
     /// Whether a backfill must compare the target with the candidate before it replaces any row.
     pub(super) fn guards_history(&self) -> bool {
-        self.variant.runs_views() && !self.accepted.contains(&Risk::LostHistory)
+        self.flow.origin.runs_views() && !self.accepted.contains(&Risk::LostHistory)
     }
 
     /// Y-11: whether the last rows may be copied without a scan of their keys.
@@ -78,7 +77,7 @@ impl Request {
             dropped: &self.dropped_columns,
             expressions: &self.expressions,
             deduplicates: self.accepted.contains(&Risk::Deduplication),
-            runs_views: self.variant.runs_views(),
+            runs_views: self.flow.origin.runs_views(),
         }
     }
 

@@ -4,7 +4,7 @@ use super::fate::Fate;
 use super::settings::Change;
 use crate::observation::rebuild::{Server, Table, TableSnapshot};
 use crate::rebuild::table::block_numbers;
-use crate::record::rebuild::{Ending, Rebuild, Stage, Variant};
+use crate::record::rebuild::{Ending, Origin, Rebuild, Stage};
 use crate::sql::marks::Mark;
 
 pub(super) struct Restoring<'r, 'l> {
@@ -36,13 +36,17 @@ impl<'l> Restoring<'_, 'l> {
         let mut steps = vec![self.changes(Mark::Pause, own)];
         // A live table must merge, however long the other replicas take.
         steps[0].extend(self.changes(Mark::Hold, |table| self.is_new_target(table)));
-        // Y-12: a view could otherwise store an insert on its own shard, and be refused by another.
-        let sends_results = record.variant.runs_views() && record.variant.links_groups();
-        // Y-21: a Replicated database takes one server's RESET to another, whose target may still refuse what the feeder has stored.
-        let shares_resets = record.variant == Variant::Union
-            && self.snapshot.among(&levels.concat()).iter().any(|(_, it)| it.in_replicated_database);
+        let must_follow_the_target = match record.flow.origin {
+            // A view could otherwise store an insert on its own shard, and be refused by another (Y-12).
+            Origin::Views(_) => record.flow.links_groups(),
+            // A Replicated database takes one server's RESET to another, whose target may still refuse what the feeder has stored (Y-21).
+            Origin::Copies => {
+                self.snapshot.among(&levels.concat()).iter().any(|(_, it)| it.in_replicated_database)
+            }
+            Origin::Target => false,
+        };
         let is_switching = fate == Fate::Dispatched && !self.have_all_switched();
-        let feeders_wait = (sends_results || shares_resets) && (is_switching || !steps[0].is_empty());
+        let feeders_wait = must_follow_the_target && (is_switching || !steps[0].is_empty());
         for level in levels.iter().rev().filter(|_| !feeders_wait) {
             steps.push(self.changes(Mark::Pause, |table| level.contains(&table.name)));
         }
@@ -60,7 +64,7 @@ impl<'l> Restoring<'_, 'l> {
     /// After the end, the mark could be that of a later rebuild.
     fn is_marked_source(&self, table: &Table) -> bool {
         self.record.stage != Stage::Ended
-            && self.record.variant.backfill().is_some_and(|it| it.marked.contains(&table.uuid))
+            && self.record.flow.origin.views().is_some_and(|it| it.marked.contains(&table.uuid))
     }
 
     pub(super) fn have_all_switched(&self) -> bool {

@@ -47,7 +47,7 @@ impl<P: RebuildPort> Run<'_, P> {
 
     /// Reads both tables, and the views and sources of a backfill, on every server.
     pub(super) async fn snapshot(&self) -> TableSnapshot {
-        self.port.snapshot(&sources::request(&self.record.names, self.record.variant.routes())).await
+        self.port.snapshot(&sources::request(&self.record.names, self.record.flow.origin.routes())).await
     }
 
     /// The limit in bytes per second. It does not apply while inserts are paused.

@@ -11,7 +11,7 @@ use super::survey::{Survey, Surveyor, first_survey};
 use super::view::View;
 use crate::observation::rebuild::{Both, Table};
 use crate::record::rebuild::{
-    Attempts, Creation, Ending, Group, Proved, Rebuild, Setbacks, Stage, Unscanned, Variant,
+    Attempts, Creation, Ending, Flow, Group, Proved, Rebuild, Setbacks, Stage, Unscanned,
 };
 use crate::record::{Owner, Record};
 use crate::types::canonical::Digest;
@@ -109,11 +109,11 @@ fn with_tables(request: &Request, survey: &Survey) -> Result<Rebuild, Finding> {
             old: pairs.iter().map(|pair| pair.tables.old.uuid.clone()).collect(),
             new: pairs.iter().map(|pair| pair.tables.new.uuid.clone()).collect(),
         },
-        counted: survey.method.keeps_row_counts() && !survey.variant.crosses_shards(),
+        counted: survey.method.keeps_row_counts() && !survey.flow.destination.crosses_shards(),
         groups: Pair::first_of_groups(&pairs).iter().map(group).collect(),
         started_seconds: survey.snapshot.taken_ms() / 1_000,
         compared_ms: Some(survey.snapshot.taken_ms()),
-        variant: survey.variant.clone(),
+        flow: survey.flow.clone(),
         ..without_tables(request)
     })
 }
@@ -137,7 +137,7 @@ fn without_tables(request: &Request) -> Rebuild {
         unscanned: Unscanned::default(),
         is_filtered: request.filter.is_some(),
         rows_left_behind: None,
-        replicates: request.replicates,
+        replicates: request.flow.origin.unites_copies(),
         dictionaries: None,
         started_seconds: 0,
         hidden_changes: 0,
@@ -153,6 +153,6 @@ fn without_tables(request: &Request) -> Rebuild {
         comparison: None,
         compared_ms: None,
         query_log_missing: false,
-        variant: Variant::Plain,
+        flow: Flow::PLAIN,
     }
 }

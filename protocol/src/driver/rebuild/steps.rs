@@ -21,7 +21,7 @@ use crate::rebuild::changes::void_all;
 use crate::rebuild::chunks::chunk::Chunk;
 use crate::rebuild::method::Method;
 use crate::rebuild::writers::refresh;
-use crate::record::rebuild::{Attempts, Rebuild, Setbacks, Stage, Variant};
+use crate::record::rebuild::{Attempts, Destination, Origin, Rebuild, Setbacks, Stage};
 use crate::sql::parse::TableName;
 use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
@@ -371,7 +371,7 @@ fn wait_while_suspended<P>(run: &mut Run<'_, P>) -> Step<()> {
 
 /// Y-13: a partition that is kept from now on loses its recomputed rows. For one that no longer is, every source is read again.
 async fn follow_kept_partitions(run: &mut Run<'_, impl RebuildPort>, method: &Method) -> Step<()> {
-    let both = run.record.variant.backfill().map(|it| &it.kept).zip(run.request.variant.backfill());
+    let both = run.record.flow.origin.views().map(|it| &it.kept).zip(run.request.flow.origin.views());
     let Some((kept, wanted)) = both.filter(|(kept, wanted)| kept != wanted) else { return Ok(()) };
     let (added, snapshot) = (wanted - kept, run.snapshot().await);
     check_kept(&added, &Pair::all(&run.record.names, &snapshot)?)?;
@@ -396,8 +396,8 @@ async fn follow_kept_partitions(run: &mut Run<'_, impl RebuildPort>, method: &Me
             .add(lost.iter().filter_map(Tally::of_hour).map(|(hour, hash)| (hour, hash.wrapping_neg())));
     }
     run.record.groups = groups;
-    if let Variant::Backfill(backfill) = &mut run.record.variant {
-        backfill.kept.clone_from(wanted);
+    if let Some(views) = run.record.flow.origin.views_mut() {
+        views.kept.clone_from(wanted);
     }
     run.record.set_back();
     Ok(())
@@ -419,14 +419,22 @@ fn wait_for_checks_and_cutover<P>(run: &mut Run<'_, P>) -> Step<()> {
 }
 
 fn with_the_same_design(survey: Survey, record: &Rebuild) -> Step<Survey> {
-    match (&survey.variant, &record.variant) {
-        (Variant::Backfill(now), Variant::Backfill(first)) if !now.has_the_views_of(first) => {
-            Err(changed(Rule::Y12, VIEW_CHANGED))
+    let has_other_views = match &record.flow.origin {
+        Origin::Views(first) => survey.flow.origin.views().is_some_and(|now| !now.has_the_views_of(first)),
+        Origin::Target | Origin::Copies => false,
+    };
+    if has_other_views {
+        return Err(changed(Rule::Y12, VIEW_CHANGED));
+    }
+    match &record.flow.destination {
+        Destination::ByKey(first)
+            if survey.flow.destination.sharding().is_some_and(|now| now.design != first.design) =>
+        {
+            Err(changed(
+                Rule::Y14,
+                "the sharding key, the weights or the shards changed during the rebalance",
+            ))
         }
-        (Variant::Rebalance(now), Variant::Rebalance(first)) if now.design != first.design => {
-            let what = "the sharding key, the weights or the shards changed during the rebalance";
-            Err(changed(Rule::Y14, what))
-        }
-        _ => Ok(survey),
+        Destination::ByKey(_) | Destination::SameShard => Ok(survey),
     }
 }

@@ -165,7 +165,7 @@ pub(crate) fn changed(group: &Group, old: &Parts, before: Option<&Parts>, now_se
 /// Whether the old table's mutation with this number may have missed rows that were copied, and then deleted from the old table by its
 /// TTL. The new table may still have such rows, and no part shows the mutation.
 pub(crate) fn may_miss_expired_rows(group: &Group, method: &Method, number: u64) -> bool {
-    let is_of_target = |id: &str| method.of_partition(id).feed.is_none();
+    let is_of_target = |id: &str| method.of_partition(id).reads_the_target();
     number > group.followed_mutation
         && !method.criteria.target_expiry.is_empty()
         && group.copied.iter().any(|(id, done)| done.end > 0 && is_of_target(id))

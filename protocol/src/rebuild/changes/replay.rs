@@ -31,7 +31,7 @@ impl Outcome {
         let on_new = method.mapping.on_new(delete.condition)?;
         // A table that is not replicated does not say which partition an IN PARTITION has meant.
         let has_partition = method.old_partition.is_some() && !mutation.blocks.contains_key("");
-        let means_the_same = method.variant.keeps_rows_in_place()
+        let means_the_same = method.keeps_rows_in_place()
             && (has_partition || !delete.is_confined)
             && objection(delete.condition, &old.columns).is_none()
             && reads(delete.condition, &old.columns).iter().all(|it| it.is_stored());

@@ -6,7 +6,7 @@
 use crate::observation::parts::{Ends, Part, Parts};
 use crate::observation::rebuild::{Server, SnapshotRequest, Table, TableSnapshot};
 use crate::rebuild::table::query;
-use crate::record::rebuild::{Backfilling, Route, Variant};
+use crate::record::rebuild::{Flow, Route, StoredViews};
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::identity::Names;
 use std::collections::BTreeSet;
@@ -26,22 +26,18 @@ pub(crate) struct Source<'a> {
 }
 
 impl<'a> Source<'a> {
-    pub(crate) fn all<R>(
-        variant: &'a Variant<Backfilling, R>,
-        server: &'a Server,
-        target: &'a Table,
-    ) -> Vec<Self> {
-        let own = Self { table: target, prefix: String::new(), only: variant.backfill().map(|it| &it.kept) };
+    pub(crate) fn all<K>(flow: &'a Flow<StoredViews, K>, server: &'a Server, target: &'a Table) -> Vec<Self> {
+        let own = Self { table: target, prefix: String::new(), only: flow.origin.views().map(|it| &it.kept) };
         let of_view = |(at, route): (usize, &Route)| {
             Some(Self { table: server.named(&route.source)?, prefix: prefix(at), only: None })
         };
         let collapses = target.engine.trim_start_matches("Replicated") == "CollapsingMergeTree";
-        let moving =
-            (collapses && variant.crosses_shards()).then(|| Self { prefix: MOVING.to_owned(), ..own });
+        let moving = (collapses && flow.destination.crosses_shards())
+            .then(|| Self { prefix: MOVING.to_owned(), ..own });
         [own]
             .into_iter()
             .chain(moving)
-            .chain(variant.routes().iter().enumerate().filter_map(of_view))
+            .chain(flow.origin.routes().iter().enumerate().filter_map(of_view))
             .collect()
     }
 

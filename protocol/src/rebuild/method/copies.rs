@@ -4,17 +4,17 @@ use crate::observation::inventory::Inventory;
 use crate::types::identity::ServerUuid;
 use std::collections::BTreeSet;
 
-/// Every server's copy of the target. It is empty unless the rebuild unites copies.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+/// Every server's copy of the target.
+#[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Copies {
     pub cluster: String,
     /// They are in the order in which `clusterAllReplicas` numbers its servers.
-    pub(crate) all: Vec<Copy>,
+    pub(crate) all: Vec<PlainCopy>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Copy {
+pub(crate) struct PlainCopy {
     pub(crate) server: ServerUuid,
     pub(crate) shard: u32,
     /// The copy had this many rows at the last survey.
@@ -23,7 +23,7 @@ pub(crate) struct Copy {
 
 impl Copies {
     pub(crate) fn of(inventory: &Inventory, rows_on: impl Fn(&ServerUuid) -> u64) -> Self {
-        let all = inventory.members.iter().map(|member| Copy {
+        let all = inventory.members.iter().map(|member| PlainCopy {
             server: member.server_uuid.clone(),
             shard: member.shard,
             rows: rows_on(&member.server_uuid),
@@ -41,7 +41,7 @@ impl Copies {
         (1..).zip(&self.all).find(|(_, it)| it.server == *server).map_or(0, |(number, _)| number)
     }
 
-    pub(crate) fn by_shard(&self) -> impl Iterator<Item = &[Copy]> {
+    pub(crate) fn by_shard(&self) -> impl Iterator<Item = &[PlainCopy]> {
         self.all.chunk_by(|one, next| one.shard == next.shard)
     }
 
@@ -59,7 +59,7 @@ impl Copies {
         self.rivals_by(|copy| has_rows(&copy.server)).difference(&self.rivals()).next().copied()
     }
 
-    fn rivals_by(&self, has_rows: impl Fn(&Copy) -> bool) -> BTreeSet<&ServerUuid> {
+    fn rivals_by(&self, has_rows: impl Fn(&PlainCopy) -> bool) -> BTreeSet<&ServerUuid> {
         let filled = self.by_shard().map(|shard| Vec::from_iter(shard.iter().filter(|it| has_rows(it))));
         filled.filter(|its| its.len() > 1).flatten().map(|it| &it.server).collect()
     }

@@ -39,7 +39,7 @@ impl Lookup {
     pub(crate) fn of(scan: &Scan, method: &Method) -> Option<Self> {
         let (mapping, Both { old, new }) = (&method.mapping, method.criteria.identity.clone());
         // A lookup is of no use for a Nullable key, which the primary index does not find.
-        if is_narrowed(scan, method) || method.has_nullable_key() || !method.is_of_a_rebuild() {
+        if is_narrowed(scan, method) || method.has_nullable_key() || !method.keeps_rows_in_place() {
             return None;
         }
         let identity = Vec::from_iter(old.into_iter().zip(new).map(|(old, new)| Value { old, new }));

@@ -1,11 +1,12 @@
 //! Decides how the rows of one table are copied into another, or refuses if the copy cannot be exact (Y-2, Y-5).
 //!
-//! A [`Method`] says where rows are read and where they are written. `feed`, `history`, `sharding` and `copies` hold the data of
-//! those two values, and `lookup` finds cheaper checks for the keys of new rows.
+//! A [`Method`] says where rows are read and where they are written. `input` has the rules that follow from that, `feed`,
+//! `history`, `sharding` and `copies` have the data, and `lookup` finds cheaper checks for the keys of new rows.
 
 pub mod copies;
 pub mod feed;
 pub mod history;
+pub mod input;
 pub mod lookup;
 pub mod sharding;
 
@@ -25,7 +26,7 @@ use crate::rebuild::table::expression::reads;
 use crate::rebuild::table::side::{Family, Side, Structure};
 use crate::rebuild::writers::Profile;
 use crate::rebuild::writers::inserts::unfilled;
-use crate::record::rebuild::Variant;
+use crate::record::rebuild::Destination;
 use crate::sql::lexer::quote_dollar_names;
 use crate::sql::parse::TableName;
 use crate::sql::quoting::identifier;
@@ -35,9 +36,8 @@ use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
 use crate::types::rule::Rule;
-use copies::Copies;
 use feed::{Feed, Merged};
-use history::History;
+use input::Input;
 use sharding::Sharding;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -58,15 +58,6 @@ impl Pass {
     pub(crate) fn earlier(&self) -> Option<&Method> {
         if let Self::Staying { after } = self { Some(after) } else { None }
     }
-}
-
-/// How a backfill computes the target's rows again.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Recomputation {
-    /// The copy method for each materialized view. If a view sends rows to other shards, its method is a rebalance of the view's
-    /// results.
-    pub(crate) views: Vec<Method>,
-    pub history: History,
 }
 
 /// The parts of a TableRebuild's spec that decide how rows are copied.
@@ -91,12 +82,10 @@ pub struct Method {
     pub old_partition: Option<String>,
     pub criteria: Criteria,
     pub(crate) warnings: Vec<String>,
-    /// Whether this is a plain rebuild, a backfill, a rebalance or a union. A backfill's own method copies only `keepPartitions`, and holds a
-    /// further method for each view.
-    pub variant: Variant<Recomputation, Sharding>,
-    pub copies: Copies,
-    /// In a backfill, this is the materialized view whose query computes the copied rows.
-    pub feed: Option<Feed>,
+    /// Where the rows come from.
+    pub input: Input,
+    /// Where they go.
+    pub destination: Destination<Sharding>,
     /// Only the rows that match this condition from `spec.where` are read (Y-18).
     pub filter: Option<String>,
     pub(crate) dictionaries: BTreeSet<TableName>,
@@ -123,9 +112,7 @@ impl Method {
         self.threads = threads;
         self.newer_settings.clone_from(newer_settings);
         self.skips_deleted_rows = servers.iter().any(|it| line(&it.version) < Some((25, 8)));
-        if let Variant::Backfill(backfill) = &mut self.variant {
-            backfill.views.iter_mut().for_each(|view| view.adapt_to(servers, newer_settings, threads));
-        }
+        self.views_mut().iter_mut().for_each(|view| view.adapt_to(servers, newer_settings, threads));
         if let Pass::Staying { after } = &mut self.pass {
             after.adapt_to(servers, newer_settings, threads);
         }
@@ -138,9 +125,7 @@ impl Method {
         if self.unit == Unit::Block && unnumbered.contains(&self.mapping.old.name) {
             self.unit = Unit::Part;
         }
-        if let Variant::Backfill(backfill) = &mut self.variant {
-            backfill.views.iter_mut().for_each(|view| view.plan_the_copy(writing, unnumbered));
-        }
+        self.views_mut().iter_mut().for_each(|view| view.plan_the_copy(writing, unnumbered));
         if let Pass::Staying { after } = &mut self.pass {
             after.plan_the_copy(writing, unnumbered);
         }
@@ -148,14 +133,17 @@ impl Method {
 
     /// Checks and applies `spec.where`. It selects rows of the old table, or in a backfill rows of each view's source table (Y-18).
     pub(crate) fn select(&mut self, condition: Option<&String>) -> Result<(), Finding> {
-        if let Variant::Backfill(backfill) = &mut self.variant {
-            return backfill.views.iter_mut().try_for_each(|view| view.select(condition));
-        }
         let Some(condition) = condition else { return Ok(()) };
-        if self.variant.crosses_shards() && self.feed.is_none() {
-            return Err(filter::invalid(
-                "a rebalance moves every row; filter them with a rebuild of its own",
-            ));
+        match self.input {
+            Input::Kept(_) => {
+                return self.views_mut().iter_mut().try_for_each(|view| view.select(Some(condition)));
+            }
+            Input::Target if self.destination.crosses_shards() => {
+                return Err(filter::invalid(
+                    "a rebalance moves every row; filter them with a rebuild of its own",
+                ));
+            }
+            Input::Target | Input::Copies(_) | Input::View(_) => {}
         }
         let condition = quote_dollar_names(condition);
         filter::check(&condition, &self.mapping.old)?;
@@ -199,38 +187,40 @@ impl Method {
 
     /// The method of each view of a backfill, with that view.
     pub fn feeds(&self) -> impl Iterator<Item = (&Self, &Feed)> {
-        self.each().filter_map(|method| Some((method, method.feed.as_ref()?)))
+        self.each().filter_map(|method| Some((method, method.feed()?)))
     }
 
     /// Gives all methods in the order in which they copy: that of a rebalance's first pass, this one, and those of a backfill's views.
     pub(crate) fn each(&self) -> impl Iterator<Item = &Self> {
-        let views = self.variant.backfill().into_iter().flat_map(|it| &it.views);
+        let views = self.recomputation().into_iter().flat_map(|it| &it.views);
         self.pass.earlier().into_iter().chain([self]).chain(views)
     }
 
     /// The prefix of this method's partition ids in the Keeper record: `m/` for a rebalance's first pass, `0/` for the first view and
     /// so on, and otherwise empty.
     pub fn prefix(&self) -> &str {
-        if self.pass == Pass::Moving { MOVING } else { self.feed.as_ref().map_or("", |it| &it.prefix) }
+        if self.pass == Pass::Moving { MOVING } else { self.feed().map_or("", |it| &it.prefix) }
     }
 
-    pub(crate) fn copies(&self, partition: &str) -> bool {
+    /// Whether this method copies the partition that has this id in the Keeper record.
+    pub(crate) fn has_partition(&self, partition: &str) -> bool {
         prefix_of(partition) == self.prefix()
     }
 
     pub(crate) fn of_partition(&self, id: &str) -> &Self {
-        self.each().find(|it| it.copies(id)).unwrap_or(self)
+        self.each().find(|it| it.has_partition(id)).unwrap_or(self)
     }
 
     /// Whether this method copies a plain MergeTree into a plain MergeTree, with no view in between.
     pub(crate) fn is_plain(&self) -> bool {
         let merges_rows = self.mapping.old.merges_rows() || self.mapping.new.merges_rows();
-        !merges_rows && !self.variant.runs_views() && self.feed.is_none()
+        !merges_rows && !self.runs_views()
     }
 
     /// Whether the two tables can be compared by adding up a checksum of each part, without FINAL or GROUP BY (Y-15).
     pub fn adds_up(&self) -> bool {
-        self.is_plain() || (self.criteria.has_only_sums && self.unit == Unit::Part && self.is_of_a_rebuild())
+        self.is_plain()
+            || (self.criteria.has_only_sums && self.unit == Unit::Part && self.keeps_rows_in_place())
     }
 
     /// Whether the final comparison of the tables would notice any wrong value in a row that survives merges and TTLs.
@@ -255,7 +245,7 @@ impl Method {
             && old.sign().is_none()
             && !self.criteria.may_join
             && self.unit != Unit::Partition
-            && self.feed.is_none()
+            && self.reads_the_target()
     }
 
     /// Whether each row has the same partition id in both tables.
@@ -267,7 +257,7 @@ impl Method {
     /// Like [`Self::each`], but leaves out a backfill's own method if `keepPartitions` is empty, because that method then copies
     /// nothing.
     pub(crate) fn each_in_use(&self) -> impl Iterator<Item = &Self> {
-        self.each().filter(|it| it.variant.backfill().is_none_or(|it| !it.history.kept.is_empty()))
+        self.each().filter(|it| it.recomputation().is_none_or(|it| !it.history.kept.is_empty()))
     }
 
     /// Whether the checks of the keys can run on each old partition separately, because none compares rows of different partitions.
@@ -282,7 +272,7 @@ impl Method {
             Scan::Unchained { .. } | Scan::Unordered { .. } => false,
         };
         // `old_partition` is `None` if rows of different old partitions can merge, so this also rules out such merges.
-        self.old_partition.is_some() && self.is_of_a_rebuild() && self.scans.iter().all(stays)
+        self.old_partition.is_some() && self.keeps_rows_in_place() && self.scans.iter().all(stays)
     }
 
     /// Gives the leading elements of the old table's sorting key by whose ranges this scan can be split into smaller queries. All rows
@@ -290,7 +280,7 @@ impl Method {
     pub(crate) fn dividing_elements(&self, scan: &Scan, reads_the_candidate: bool) -> Vec<String> {
         let mapping = &self.mapping;
         match scan {
-            _ if self.feed.is_some() => Vec::new(),
+            _ if !self.reads_the_target() => Vec::new(),
             Scan::Hidden { .. } | Scan::Unordered { .. } => Vec::new(),
             Scan::Joined { identity }
             | Scan::Tied { identity, .. }
@@ -307,21 +297,16 @@ impl Method {
         }
     }
 
-    /// Whether this method is that of a plain rebuild, and not of a backfill, a rebalance or a union.
-    pub fn is_of_a_rebuild(&self) -> bool {
-        self.variant.keeps_rows_in_place() && self.feed.is_none()
-    }
-
     /// Whether the risk `UncheckedKeys` can skip the scans of the keys for rows that arrive after the main copy. It cannot in a backfill
     /// or a rebalance, or if whole partitions are copied at once, because earlier rows would go unscanned too.
     pub(crate) fn can_skip_scans(&self) -> bool {
-        self.is_of_a_rebuild() && self.unit != Unit::Partition && !self.scans.is_empty()
+        self.keeps_rows_in_place() && self.unit != Unit::Partition && !self.scans.is_empty()
     }
 
     /// Whether rows with the same new key are forbidden, and the final comparison of the tables is sure to find any.
     pub fn compares_joined_keys(&self) -> bool {
         // If the old table merges rows, a later update could hide the collision, because the comparison leaves out updated keys.
-        self.is_of_a_rebuild()
+        self.keeps_rows_in_place()
             && !self.mapping.old.merges_rows()
             && !self.criteria.outlives_target
             // The comparison also leaves out the rows that expire soon.
@@ -334,11 +319,6 @@ impl Method {
         self.each_in_use().any(|it| it.criteria.needs_the_log)
     }
 
-    /// Gives the `_shard_num` of this server in a query across servers, or 0 if this method has no such query.
-    pub fn shard_of(&self, server: &ServerUuid) -> u64 {
-        self.variant.rebalance().map_or_else(|| self.copies.number_of(server), |it| it.shard_of(server))
-    }
-
     /// Whether no merge changes the row count of either table.
     pub(crate) fn keeps_row_counts(&self) -> bool {
         self.is_plain() && self.mapping.old.expiry.is_empty() && self.mapping.new.expiry.is_empty()
@@ -346,7 +326,7 @@ impl Method {
 
     /// Whether the candidate must get the rows in the order of their inserts, because its merges prefer the first or the last.
     pub fn is_ordered(&self) -> bool {
-        if self.feed.is_some() {
+        if !self.reads_the_target() {
             return self.mirrors();
         }
         let new = &self.mapping.new;
@@ -361,17 +341,17 @@ impl Method {
 
     /// Whether this method backfills through a view between two ReplacingMergeTree tables that replace the same rows.
     pub fn mirrors(&self) -> bool {
-        self.feed.as_ref().is_some_and(|it| it.merged == Merged::Mirrored)
+        self.feed().is_some_and(|it| it.merged == Merged::Mirrored)
     }
 
     /// Whether this method backfills from a source table that has no checksum to compare, because its merges change every total.
     pub fn has_uncompared_source(&self) -> bool {
-        self.feed.as_ref().is_some_and(|it| matches!(it.merged, Merged::Mirrored | Merged::Otherwise))
+        self.feed().is_some_and(|it| matches!(it.merged, Merged::Mirrored | Merged::Otherwise))
     }
 
     /// Whether a rebalance skips a row if its destination shard already has one with the same key and version (Y-14).
     pub fn prefers_placed_rows(&self) -> bool {
-        self.variant.crosses_shards()
+        self.destination.crosses_shards()
             && self.mapping.old.family == Family::Replacing
             && self.criteria.regroups
     }
@@ -398,10 +378,10 @@ impl Method {
 
     /// The stored source columns that the copy reads. Empty for a backfill's own method if it keeps no old partition.
     pub(crate) fn copied_columns(&self) -> Vec<&Column> {
-        match (&self.feed, self.variant.backfill()) {
-            (Some(feed), _) => feed.inputs.iter().collect(),
-            (None, Some(backfill)) if backfill.history.kept.is_empty() => Vec::new(),
-            (None, _) => {
+        match &self.input {
+            Input::View(feed) => feed.inputs.iter().collect(),
+            Input::Kept(it) if it.history.kept.is_empty() => Vec::new(),
+            Input::Target | Input::Copies(_) | Input::Kept(_) => {
                 let values = Vec::from_iter(self.mapping.inserted.iter().map(Inserted::value)).join(", ");
                 reads(&values, &self.mapping.old.columns).into_iter().filter(|it| it.is_stored()).collect()
             }

@@ -10,7 +10,7 @@ use crate::rebuild::method::{Method, Pass};
 use crate::rebuild::space::storage::Storage;
 use crate::rebuild::table::expression::{bare, reads};
 use crate::rebuild::table::side::{Family, Side, Structure};
-use crate::record::rebuild::Variant;
+use crate::record::rebuild::Destination;
 use crate::sql::parse::TableName;
 use crate::sql::quoting::identifier;
 use crate::types::code::ErrorCode;
@@ -80,7 +80,7 @@ impl Sharding {
     /// Turns `method` into a rebalance.
     pub(crate) fn extend(self, method: &mut Method, deduplicates: bool) {
         method.pool_keys(deduplicates);
-        method.variant = Variant::Rebalance(self);
+        method.destination = Destination::ByKey(self);
         if method.mapping.old.family == Family::Collapsing {
             method.pass = Pass::Staying { after: Box::new(Method { pass: Pass::Moving, ..method.clone() }) };
             method.scans.clear();

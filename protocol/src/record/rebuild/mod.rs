@@ -3,14 +3,14 @@
 #![allow(missing_docs)]
 
 mod compared;
+mod flow;
 mod group;
-mod variants;
 
 pub use compared::Compared;
 pub(crate) use compared::{Contents, Sum};
+pub use flow::{Destination, Flow, Origin};
+pub(crate) use flow::{Route, StoredSharding, StoredViews};
 pub(crate) use group::{Bulk, Checkpoint, ExpiringPart, Group, Open, Proved, Seal, Sliced, Tail, Watermark};
-pub use variants::Variant;
-pub(crate) use variants::{Backfilling, Rebalancing, Route};
 
 use super::{Owner, RawRow};
 use crate::observation::parts::Ends;
@@ -75,7 +75,7 @@ pub struct Rebuild {
     /// The rows of the old table that do not match it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rows_left_behind: Option<u64>,
-    /// Y-21: the spec has `replicate`. The variant is a union only if a shard has several copies.
+    /// Y-21: the spec has `replicate`. The origin is `Copies` only if a shard has several copies.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub replicates: bool,
     /// Y-1: a hash of the dictionaries with which all rows were copied.
@@ -117,7 +117,7 @@ pub struct Rebuild {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub query_log_missing: bool,
     #[serde(flatten)]
-    pub variant: Variant<Backfilling, Rebalancing>,
+    pub flow: Flow<StoredViews, StoredSharding>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, strum::IntoStaticStr)]
@@ -276,8 +276,8 @@ pub(crate) struct Rebuilt {
     /// Of the definitions, the copied ranges and both tables' versions.
     pub(crate) proof: Digest,
     /// A rebalance or a union has moved rows between servers, so the servers cannot go back one by one.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) rebalanced: bool,
+    #[serde(default, rename = "rebalanced", skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) rows_moved: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) comparison: Option<Compared>,
 }
@@ -372,7 +372,7 @@ impl Rebuild {
 
     /// The groups whose candidates can have rows of this one. What is proved or undone holds for them together.
     pub(crate) fn linked(&self, group: usize) -> Range<usize> {
-        if self.variant.links_groups() { 0..self.groups.len() } else { group..group + 1 }
+        if self.flow.links_groups() { 0..self.groups.len() } else { group..group + 1 }
     }
 
     /// Each such set once.
@@ -384,8 +384,8 @@ impl Rebuild {
 
     /// Y-14: for at most this long, some servers had switched and others had not.
     pub fn mixed_reads_ms(&self) -> Option<u64> {
-        let rebalance = self.variant.rebalance()?;
-        Some(rebalance.switched_ms?.saturating_sub(rebalance.unswitched_ms))
+        let sharding = self.flow.destination.sharding()?;
+        Some(sharding.switched_ms?.saturating_sub(sharding.unswitched_ms))
     }
 
     /// Y-5: what checks and approval are bound to. Rows that are copied after the proof do not change it.
@@ -405,7 +405,7 @@ impl Rebuild {
         Rebuilt {
             uid: self.owner.uid.clone(),
             proof,
-            rebalanced: self.variant.pools_rows(),
+            rows_moved: self.flow.pools_rows(),
             comparison: self.comparison.clone(),
         }
     }

@@ -54,7 +54,7 @@ pub(crate) fn order(
     if direction == Direction::Finish && is_ordered_by_set(record) {
         return Err(refuse(Rule::Q1, "the operation's set is being reverted, which cannot be undone"));
     }
-    if direction == Direction::Revert && record.extension.rebuild.as_ref().is_some_and(|it| it.rebalanced) {
+    if direction == Direction::Revert && record.extension.rebuild.as_ref().is_some_and(|it| it.rows_moved) {
         return Err(refuse(
             Rule::Y14,
             "rebalance and replicate are only repaired forwards, because switched servers take inserts; use Finish",

@@ -10,6 +10,7 @@ use publication_protocol::rebuild::chunks::chunk::{Chunk, Ranges, Slice};
 use publication_protocol::rebuild::chunks::unit::Unit;
 use publication_protocol::rebuild::method::Method;
 use publication_protocol::rebuild::method::feed::Feed;
+use publication_protocol::rebuild::method::input::Input;
 use publication_protocol::rebuild::table::side::{Family, Side};
 use publication_protocol::sql::parse::TableName;
 use std::ops::Range;
@@ -42,16 +43,16 @@ pub(crate) fn late_rows(old: &TableName, first_blocks: &Ends) -> String {
 
 /// Like [`rows_of`], also for a slice or an order by offsets. It ends the query, after `clauses`.
 pub(super) fn chunk_of(method: &Method, chunk: &Chunk, clauses: &str) -> String {
-    match &method.feed {
+    match &method.input {
         // The view gets only the row that a merge would keep, so the order of its results does not matter.
-        Some(feed) if method.mirrors() => {
+        Input::View(feed) if method.mirrors() => {
             let version = String::from_iter(method.mapping.old.version().map(|it| format!("{it} DESC, ")));
             let key = list(method.criteria.identity.old.iter());
             let newest = format!(" ORDER BY {version}{FIRST_BLOCK} DESC, _part_offset DESC LIMIT 1 BY {key}");
             through(feed, &stored_chunk(method, chunk, &newest)) + clauses
         }
-        Some(feed) => through(feed, &stored_chunk(method, chunk, "")) + clauses,
-        None => stored_chunk(method, chunk, clauses),
+        Input::View(feed) => through(feed, &stored_chunk(method, chunk, "")) + clauses,
+        Input::Target | Input::Copies(_) | Input::Kept(_) => stored_chunk(method, chunk, clauses),
     }
 }
 
@@ -69,12 +70,12 @@ pub(super) fn stored_chunk(method: &Method, chunk: &Chunk, clauses: &str) -> Str
 /// What follows FROM for these rows of the target, or for what a view makes of them. It ends in a condition.
 pub(super) fn rows_of(method: &Method, chunk: &Chunk) -> String {
     let rows = stored_rows(method, chunk, None);
-    method.feed.as_ref().map(|feed| through(feed, &rows)).unwrap_or(rows)
+    method.feed().map(|feed| through(feed, &rows)).unwrap_or(rows)
 }
 
 /// Y-11: the same for the new rows of a scan. Those of a rebalance or a union may begin within a part, so it takes the keys of that whole part.
 pub(super) fn unscanned_rows(method: &Method, ranges: &Ranges) -> String {
-    if method.variant.pools_rows() && method.unit == Unit::Part {
+    if method.pools_rows() && method.unit == Unit::Part {
         return format!(
             "{} WHERE {}",
             table(&method.mapping.old.name),

@@ -6,27 +6,29 @@ use crate::clickhouse::sql::preflight::uses_tables;
 use crate::clickhouse::sql::{Inner, OWN_DATABASES, has_engine, literal, literals};
 use publication_protocol::rebuild::candidate::redesign::deduplication::PLAIN_WINDOW;
 use publication_protocol::rebuild::method::Method;
+use publication_protocol::rebuild::method::copies::Copies;
+use publication_protocol::rebuild::method::input::Input;
 use publication_protocol::rebuild::variants::replicate::shared::{Probe, RUN_ROWS, Sameness};
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::identifier;
 
 /// The table on every server. `_shard_num` then numbers the servers.
-pub(super) fn on_every_replica(method: &Method, name: &TableName) -> String {
-    format!("clusterAllReplicas({})", literals([method.copies.cluster.as_str(), &name.database, &name.table]))
+pub(super) fn on_every_replica(copies: &Copies, name: &TableName) -> String {
+    format!("clusterAllReplicas({})", literals([copies.cluster.as_str(), &name.database, &name.table]))
 }
 
 /// The real shard of the server with this number.
-fn shard_of(method: &Method, number: &str) -> String {
-    format!("toUInt32({:?}[{number}])", method.copies.shards())
+fn shard_of(copies: &Copies, number: &str) -> String {
+    format!("toUInt32({:?}[{number}])", copies.shards())
 }
 
 /// Continues a list of key values with the row's real shard, because rows of different shards never meet. It is empty outside of a union.
 pub(super) fn and_real_shard(method: &Method) -> String {
-    let shards = method.copies.shards();
-    if shards.first() == shards.last() {
-        String::new()
-    } else {
-        format!(", {}", shard_of(method, "_shard_num"))
+    match &method.input {
+        Input::Copies(copies) if copies.shards().first() != copies.shards().last() => {
+            format!(", {}", shard_of(copies, "_shard_num"))
+        }
+        Input::Target | Input::Copies(_) | Input::Kept(_) | Input::View(_) => String::new(),
     }
 }
 
@@ -70,8 +72,11 @@ pub(crate) fn listed_tables(cluster: &str, database: Option<&str>) -> Inner {
 }
 
 /// The answer to `Question::Shared`. The sample only chooses what to look for, so it may have deleted rows.
-pub(super) fn shared(method: &Method, Probe { stride, key, sameness, days, .. }: &Probe) -> String {
-    let copies = on_every_replica(method, &method.mapping.old.name);
+pub(super) fn shared(
+    method: &Method,
+    Probe { copies: all, stride, key, sameness, days, .. }: &Probe,
+) -> String {
+    let copies = on_every_replica(all, &method.mapping.old.name);
     let settings = if method.skips_deleted_rows { WITH_DELETED_ROWS } else { "" };
     let is_sampled = |value: &str| {
         format!(
@@ -111,6 +116,6 @@ pub(super) fn shared(method: &Method, Probe { stride, key, sameness, days, .. }:
          sum(__own.1) AS __rows, toUInt64(__on) AS __hash \
          FROM (SELECT groupArray(__copy) AS __copies, groupArray(__count) AS __counts FROM ({of_each_copy}) GROUP BY __row, __totals, {}) \
          ARRAY JOIN __copies AS __on, __counts AS __own GROUP BY __partition, __hash",
-        shard_of(method, "__copy")
+        shard_of(all, "__copy")
     )
 }

@@ -58,7 +58,7 @@ pub(super) fn by_column(method: &Method, of_candidate: bool, rows: &str) -> Stri
 
 /// Of a row of the candidate, or 0 if that belongs to another shard.
 pub(super) fn landed_hash(method: &Method, server: &ServerUuid) -> String {
-    if !method.variant.crosses_shards() {
+    if !method.destination.crosses_shards() {
         return new_hash(method);
     }
     format!("CAST(if({}, {}, 0), 'UInt64')", belongs_to(method, method.shard_of(server)), new_hash(method))

@@ -22,7 +22,7 @@ pub(super) fn scan(method: &Method, scan: &Scan, ranges: &Ranges, ends: &ByShard
 
 /// Y-14: the same scan over all rows. It gives each key with the shards, or the values, that disagree.
 pub(in crate::clickhouse) fn listing(method: &Method, scan: &Scan) -> Option<String> {
-    method.variant.pools_rows().then(|| {
+    method.pools_rows().then(|| {
         let (faults, settings) = faults(method, scan, &Ranges::new(), &ByShard::new(), &Keys::all(), "1");
         format!("SELECT __key AS split_key, groupArray(__by) AS split_between FROM {faults}{settings}")
     })
@@ -33,7 +33,7 @@ pub(super) fn wrapping(method: &Method, ranges: &Ranges) -> String {
     let (candidate, key) = (table(&method.mapping.new.name), list(method.criteria.identity.new.iter()));
     let new_rows = format!("{candidate} WHERE {}", within(ranges));
     let rows = Rows { method, keys: &Keys::OfNewRows, crosses_shards: false, undeleted: "", new_rows };
-    let sums = method.feed.iter().flat_map(|it| &it.narrow_sums);
+    let sums = method.feed().into_iter().flat_map(|it| &it.narrow_sums);
     format!(
         "SELECT {FOUND} FROM {candidate} WHERE {} AND {} GROUP BY {key} HAVING {} LIMIT 1",
         partitions(ranges),
@@ -63,7 +63,7 @@ pub(super) fn faults(
     } else {
         ("", "")
     };
-    let crosses_shards = method.variant.pools_rows();
+    let crosses_shards = method.pools_rows();
     let rows = Rows {
         method,
         keys,

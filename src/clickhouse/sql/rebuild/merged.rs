@@ -18,8 +18,8 @@ use publication_protocol::rebuild::chunks::unit::Unit;
 use publication_protocol::rebuild::comparison::criteria::{Aggregate, Content};
 use publication_protocol::rebuild::comparison::division::{KeyRange, Keys};
 use publication_protocol::rebuild::method::Method;
+use publication_protocol::rebuild::method::input::Input;
 use publication_protocol::rebuild::table::side::{Family, Side};
-use publication_protocol::record::rebuild::Variant;
 use publication_protocol::sql::values::canonical;
 
 /// These stand in place of a hash. A merge may remove the first kind of row at any time, and a TTL the second.
@@ -111,15 +111,16 @@ impl Rows<'_> {
     /// A union reads the candidate on one replica of each shard.
     fn in_the_partitions(&self) -> String {
         let partitions = in_partitions(self.query.partitions.as_ref());
-        if self.of_candidate && self.method.variant == Variant::Union {
-            format!("{partitions} AND has({:?}, _shard_num)", self.query.owners)
-        } else {
-            partitions
+        match self.method.input {
+            Input::Copies(_) if self.of_candidate => {
+                format!("{partitions} AND has({:?}, _shard_num)", self.query.owners)
+            }
+            Input::Target | Input::Copies(_) | Input::Kept(_) | Input::View(_) => partitions,
         }
     }
 
     fn shard(&self) -> &str {
-        if self.method.variant.pools_rows() { "_shard_num" } else { "0" }
+        if self.method.pools_rows() { "_shard_num" } else { "0" }
     }
 
     fn stored(&self) -> String {
@@ -157,7 +158,7 @@ impl Rows<'_> {
         }
         let identity = &self.method.criteria.identity;
         let values = key_values(self.method, if self.of_candidate { &identity.new } else { &identity.old });
-        let is_misplaced = self.method.variant.crosses_shards().then(|| {
+        let is_misplaced = self.method.destination.crosses_shards().then(|| {
             if self.of_candidate {
                 format!(", toUInt8(NOT {})", belongs_to(self.method, "_shard_num"))
             } else {

@@ -21,7 +21,7 @@ pub(super) fn sample(
     step: u64,
 ) -> String {
     // A query across shards must not depend on the time zone of each server.
-    let times = if method.is_of_a_rebuild() { "DateTime" } else { "DateTime.*'" };
+    let times = if method.keeps_rows_in_place() { "DateTime" } else { "DateTime.*'" };
     let types = literal(&format!("^(LowCardinality\\()?({ORDERED_TYPES}|{times})"));
     let text = elements.iter().rev().fold("''".to_owned(), |rest, element| {
         format!("if(match(toTypeName({element}), {types}), concat(hex(ifNull(toString({element}), '')), ',', {rest}), '')")

@@ -13,7 +13,7 @@ use publication_protocol::driver::rebuild::port::{Deletion, QUERY_PREFIX, Questi
 use publication_protocol::rebuild::candidate::mapping::{Inserted, Source};
 use publication_protocol::rebuild::chunks::chunk::Chunk;
 use publication_protocol::rebuild::method::Method;
-use publication_protocol::rebuild::method::sharding::Sharding;
+use publication_protocol::record::rebuild::Destination;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::values::{canonical, cast};
 use publication_protocol::types::identity::ServerUuid;
@@ -45,10 +45,10 @@ pub(in crate::clickhouse) fn copy(method: &Method, chunk: &Chunk, until_seconds:
                 .map(|it| format!("NOT throwIf({it}, 'does not fit', toInt32({code}))")),
         );
     }
-    guards.extend(method.feed.iter().flat_map(|it| it.guards.clone()));
+    guards.extend(method.feed().into_iter().flat_map(|it| it.guards.clone()));
     // An INSERT that has to sort its block can swap two rows of one key, so it gets them sorted.
     let order = [method.new_sorting_key(), vec![format!("{FIRST_BLOCK}, _part_offset")]].concat().join(", ");
-    let order = if method.is_ordered() && method.feed.is_none() && !chunk.skips_sort {
+    let order = if method.is_ordered() && method.reads_the_target() && !chunk.skips_sort {
         format!(" ORDER BY {order}")
     } else {
         String::new()
@@ -63,14 +63,14 @@ pub(in crate::clickhouse) fn copy(method: &Method, chunk: &Chunk, until_seconds:
 
 fn destination(method: &Method) -> String {
     let name = &method.mapping.new.name;
-    let sent = |it: &Sharding| {
-        format!(
+    match &method.destination {
+        Destination::SameShard => table(name),
+        Destination::ByKey(sharding) => format!(
             "FUNCTION cluster({}, {})",
-            literals([it.cluster.as_str(), &name.database, &name.table]),
-            sharding_key(method, it)
-        )
-    };
-    method.variant.rebalance().map_or_else(|| table(name), sent)
+            literals([sharding.cluster.as_str(), &name.database, &name.table]),
+            sharding_key(method, sharding)
+        ),
+    }
 }
 
 /// Conditions that hold for a value which its new type would change.
@@ -228,8 +228,7 @@ pub(in crate::clickhouse) fn ask(method: &Method, server: &ServerUuid, question:
         Question::Call(function) => format!("WITH {}() AS __unused SELECT {FOUND}", identifier(function)),
         Question::Lost { ranges, keys, now_seconds, across } => String::from_iter(
             method
-                .variant
-                .backfill()
+                .recomputation()
                 .map(|it| history::lost(method, &it.history, ranges, keys, *now_seconds, across.as_ref())),
         ),
         // A server without the column calls no function deterministic.
@@ -242,7 +241,7 @@ pub(in crate::clickhouse) fn ask(method: &Method, server: &ServerUuid, question:
         Question::OwnZone => text("timezone()"),
         // The text of a time depends on the zone, and its bytes do not.
         Question::InZone { chunk, .. } => {
-            let values = method.mapping.stored_values(method.feed.as_ref().map_or(&[], |it| &it.stamped));
+            let values = method.mapping.stored_values(method.feed().map_or(&[], |it| &it.stamped));
             checksum(
                 &format!("cityHash64(formatRow('RowBinary', {}))", values.join(", ")),
                 &chunk_of(method, chunk, ""),
@@ -273,7 +272,7 @@ pub(in crate::clickhouse) fn ask(method: &Method, server: &ServerUuid, question:
         // WHERE takes no aggregate or window function.
         Question::Trial(expression) => {
             // For a view, this is the sharding key of its results.
-            let side = if method.feed.is_some() { &method.mapping.new } else { &method.mapping.old };
+            let side = if !method.reads_the_target() { &method.mapping.new } else { &method.mapping.old };
             format!(
                 "SELECT {FOUND} FROM {} WHERE _partition_id = '' AND NOT ignore({expression})",
                 table(&side.name)

@@ -9,8 +9,9 @@ use crate::clickhouse::sql::{literals, table};
 use publication_protocol::rebuild::chunks::chunk::{ByShard, Chunk};
 use publication_protocol::rebuild::chunks::sources::MOVING;
 use publication_protocol::rebuild::comparison::division::Keys;
+use publication_protocol::rebuild::method::input::Input;
 use publication_protocol::rebuild::method::{Method, Pass};
-use publication_protocol::record::rebuild::Variant;
+use publication_protocol::record::rebuild::Destination;
 use publication_protocol::sql::parse::TableName;
 use std::fmt::Display;
 
@@ -21,10 +22,12 @@ pub(super) fn on_all(cluster: &str, name: &TableName) -> String {
 
 /// This table on all shards in a rebalance, on all replicas in a union, and otherwise on the server that runs the query.
 pub(super) fn everywhere(method: &Method, name: &TableName) -> String {
-    match &method.variant {
-        Variant::Rebalance(sharding) => on_all(&sharding.cluster, name),
-        Variant::Union => on_every_replica(method, name),
-        _ => table(name),
+    match (&method.input, &method.destination) {
+        (Input::Copies(copies), _) => on_every_replica(copies, name),
+        (Input::Target | Input::Kept(_) | Input::View(_), Destination::ByKey(sharding)) => {
+            on_all(&sharding.cluster, name)
+        }
+        (Input::Target | Input::Kept(_) | Input::View(_), Destination::SameShard) => table(name),
     }
 }
 
@@ -48,7 +51,7 @@ pub(super) fn watermark(method: &Method, copied: &ByShard) -> String {
 
 /// Whether the sharding key selects this shard for a row.
 pub(super) fn belongs_to(method: &Method, shard: impl Display) -> String {
-    let Some(sharding) = method.variant.rebalance() else { return "1".to_owned() };
+    let Some(sharding) = method.destination.sharding() else { return "1".to_owned() };
     let remainder = remainder(&sharding_key(method, sharding), sharding.total_weight());
     let starts = format!("arrayCumSum({:?})", [&[0], sharding.weights.as_slice()].concat());
     format!("({remainder} >= {starts}[{shard}] AND {remainder} < {starts}[{shard} + 1])")

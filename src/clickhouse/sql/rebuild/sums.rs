@@ -60,7 +60,7 @@ impl OldPartition {
         let key = if of_candidate { &key.new } else { &key.old };
         let direct = match &method.old_partition {
             // The comparison of a backfill skips the candidate's kept partitions.
-            _ if method.feed.is_some() || method.keeps_partitions() => Some("_partition_id"),
+            _ if !method.reads_the_target() || method.keeps_partitions() => Some("_partition_id"),
             None => Some("''"),
             Some(id) => key.is_empty().then_some(id.as_str()),
         };
@@ -146,7 +146,7 @@ pub(super) fn for_the_ledger(
 
 /// What a row adds to the sum of its part. No merge changes the sum over all parts.
 fn addend(method: &Method, server: &ServerUuid, of_candidate: bool) -> String {
-    match (&method.feed, &method.criteria.content) {
+    match (method.feed(), &method.criteria.content) {
         (None, Content::Aggregates(sums)) => {
             let identity = &method.criteria.identity;
             weighted(&key_values(method, if of_candidate { &identity.new } else { &identity.old }), sums)

@@ -71,7 +71,7 @@ impl Comparer {
         if !is_comparable(&run.record, method, &copiers) {
             return Err(Stop::Later(0, None));
         }
-        if method.variant.crosses_shards() && !method.is_plain() {
+        if method.destination.crosses_shards() && !method.is_plain() {
             // A query across shards may read any replica.
             sync_all(run.port, &run.record, &Pair::all(&run.record.names, &snapshot)?).await?;
             if snapshot.servers.iter().flat_map(|it| &it.tables).any(|it| it.parts.mutating) {

@@ -82,8 +82,8 @@ impl Shown {
         sets.dedup();
         for linked in sets.into_iter().filter(|_| !method.adds_up()) {
             let tables = step.copiers[linked.clone()].iter().flat_map(|it| [it.tables.old, it.tables.new]);
-            let partitions = match record.variant.backfill() {
-                Some(backfill) => backfill.kept.clone(),
+            let partitions = match record.flow.origin.views() {
+                Some(views) => views.kept.clone(),
                 None if method.keeps_partitions() => {
                     tables.flat_map(|it| it.parts.ends.keys().cloned()).collect()
                 }
@@ -138,7 +138,7 @@ impl Shown {
 
 /// The groups that one query reads. The kept partitions of a backfill stay on their shards, even if its views link the groups.
 fn read_together(record: &Rebuild, group: usize) -> Range<usize> {
-    if record.variant.pools_rows() { record.linked(group) } else { group..group + 1 }
+    if record.flow.pools_rows() { record.linked(group) } else { group..group + 1 }
 }
 
 /// The first scope, and those after it that fit into the same query.

@@ -31,7 +31,7 @@ struct GroupSums {
 
 impl Totals {
     pub(super) async fn compare(&mut self, step: &mut Comparing<'_, '_, impl RebuildPort>) -> Step<Progress> {
-        if !step.method.adds_up() && !step.method.variant.runs_views() {
+        if !step.method.adds_up() && !step.method.runs_views() {
             return Ok(Progress::Equal);
         }
         if self.read(step).await? == Batch::More {
@@ -136,7 +136,7 @@ impl Totals {
         step: &Comparing<'_, '_, impl RebuildPort>,
         groups: Range<usize>,
     ) -> Option<Vec<Difference>> {
-        let (first_hour, kept) = (step.first_hour(), &step.run.record.variant.backfill()?.kept);
+        let (first_hour, kept) = (step.first_hour(), &step.run.record.flow.origin.views()?.kept);
         // These are the hashes of the tables, less those of the ledgers.
         let (mut results, mut fed) = (0_u64, 0_u64);
         let is_copied = groups
@@ -204,6 +204,6 @@ impl Totals {
 /// The tables whose rows are added up beside the candidate's, each with the method that copies them.
 fn sources<'a>(method: &'a Method, copier: &Copier<'a>) -> Vec<(&'a Method, &'a Table)> {
     let summed =
-        method.each().filter(|it| it.adds_up() || (it.feed.is_some() && !it.has_uncompared_source()));
+        method.each().filter(|it| it.adds_up() || (!it.reads_the_target() && !it.has_uncompared_source()));
     summed.filter_map(|it| Some((it, copier.server.named(&it.mapping.old.name)?))).collect()
 }

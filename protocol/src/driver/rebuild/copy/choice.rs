@@ -18,8 +18,7 @@ pub(super) fn next_chunks(round: &Round<'_, '_, impl RebuildPort>, goals: &[Ends
     let Round { run, method, .. } = round;
     // In a rebalance, all other groups wait while one copies a large part in slices. If that part is merged away, every group has
     // to go back to before the first slice, and the wait limits that loss to one part each.
-    let is_slicing =
-        run.record.variant.links_groups() && run.record.groups.iter().any(|it| it.sliced.is_some());
+    let is_slicing = run.record.flow.links_groups() && run.record.groups.iter().any(|it| it.sliced.is_some());
     let drops_expired_rows = method.is_plain() && run.request.accepted.contains(&Risk::LostHistory);
     let next = |(at, group): (usize, &Group)| {
         let copier = &round.copiers[at];

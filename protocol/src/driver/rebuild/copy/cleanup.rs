@@ -101,7 +101,7 @@ impl Cleaner {
                 && group
                     .copied
                     .iter()
-                    .any(|(id, done)| done.end > 0 && method.of_partition(id).feed.is_some())
+                    .any(|(id, done)| done.end > 0 && !method.of_partition(id).reads_the_target())
             {
                 correct(round.run, linked, "an upgrade of the operator", changes::void_all)?;
             }

@@ -93,7 +93,7 @@ impl Comparison {
         if !self.verdict(run)? {
             *self = Self { corrections: run.record.corrections, ..Self::default() };
         }
-        if run.record.variant.links_groups() {
+        if run.record.flow.links_groups() {
             self.reach = Reach::AllShards;
         }
         let mut found = self.search(run, method, copiers, pace).await?;
@@ -178,9 +178,9 @@ impl Comparison {
 /// Returns the elements of the sorting key by which the check can be split into smaller queries. Empty if a source has a TTL:
 /// each query then reads that whole source, so splitting would only repeat the work.
 fn dividing_elements(method: &Method) -> Vec<String> {
-    let backfill = method.variant.backfill().filter(|_| method.feeds().all(|(_, it)| it.expiry.is_empty()));
-    let Some(backfill) = backfill else { return Vec::new() };
-    common_elements(&method.mapping, &Vec::from_iter(backfill.history.key.iter().map(|it| it.old.clone())))
+    let views = method.recomputation().filter(|_| method.feeds().all(|(_, it)| it.expiry.is_empty()));
+    let Some(views) = views else { return Vec::new() };
+    common_elements(&method.mapping, &Vec::from_iter(views.history.key.iter().map(|it| it.old.clone())))
 }
 
 /// Syncs all replicas, and returns what a query across all shards needs. Returns `None` unless each
@@ -207,7 +207,7 @@ async fn lacks_tails(run: &Run<'_, impl RebuildPort>, method: &Method) -> Step<b
         return Ok(false);
     }
     let snapshot = run.snapshot().await;
-    let is_of_parts = |id: &&str| !method.copies(id) && method.of_partition(id).unit != Unit::Block;
+    let is_of_parts = |id: &&str| !method.has_partition(id) && method.of_partition(id).unit != Unit::Block;
     let mut each = run.record.groups.iter().zip(Copier::all(&run.record, &snapshot)?);
     Ok(each.any(|(group, copier)| uncopied(group, &copier.source).keys().any(is_of_parts)))
 }

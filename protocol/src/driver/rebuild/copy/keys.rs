@@ -52,7 +52,7 @@ impl Scanner {
             goals[at].iter().map(|(id, end)| (id.clone(), below(id, *end))).collect()
         };
         // A rebalance or a union also scans the newest parts now, so that it does not pause the inserts only to find a bad key in them.
-        let reach = if method.variant.pools_rows() { committed } else { goals };
+        let reach = if method.pools_rows() { committed } else { goals };
         let mut searches = Vec::new();
         for (at, group) in round.run.record.groups.iter().enumerate() {
             let has_rows =
@@ -74,7 +74,7 @@ impl Scanner {
         // Across servers, a scan of all keys covers the rows of every group, so one search is enough. Put that search first, so
         // that its failure is seen before any other group is recorded as scanned.
         let bulk = searches.iter().position(Search::groups_all_keys);
-        if let Some(at) = bulk.filter(|_| method.variant.pools_rows()) {
+        if let Some(at) = bulk.filter(|_| method.pools_rows()) {
             searches.swap(0, at);
             searches[1..].iter_mut().for_each(|it| it.scans.clear());
         }
@@ -165,7 +165,7 @@ async fn fail_unless_overtaken(
         search.rows.is_intact(now, method.unit) && !now.mutating && now.mutations == source.mutations;
     if is_same || !matches!(scan, Scan::Uncancelled { .. }) {
         let listing = round.run.port.listing(method, scan);
-        let finding = scan.finding(&method.mapping, method.variant.pools_rows(), &server.label, listing);
+        let finding = scan.finding(&method.mapping, method.pools_rows(), &server.label, listing);
         return Err(Stop::Fail(finding));
     }
     Ok(())

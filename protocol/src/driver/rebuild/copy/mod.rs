@@ -35,6 +35,7 @@ use crate::rebuild::chunks::chunk::{Size, border_below, left};
 use crate::rebuild::chunks::tails;
 use crate::rebuild::chunks::tails::Tails;
 use crate::rebuild::method::Method;
+use crate::rebuild::method::input::Input;
 use crate::record::rebuild::{Group, Stage};
 use crate::sql::marks::Mark;
 use crate::types::identity::ServerUuid;
@@ -170,7 +171,7 @@ impl CopyState {
         let (mut end, is_bulk_first) = (RoundEnd::CaughtUp, bulk::has_tails(method) && !is_paused);
         for method in method.each() {
             let mut sliced = round.run.record.groups.iter().filter_map(|group| group.sliced.as_ref());
-            if sliced.any(|it| !method.copies(&it.partition)) {
+            if sliced.any(|it| !method.has_partition(&it.partition)) {
                 end = RoundEnd::Behind;
                 continue;
             }
@@ -262,10 +263,12 @@ impl CopyState {
 fn wait_for_a_survey_of_new_rivals(method: &Method, copiers: &[Copier<'_>]) -> Step<()> {
     let has_rows =
         |server: &ServerUuid| copiers.iter().any(|it| it.server.uuid == *server && it.source.rows() > 0);
-    if method.copies.new_rival(has_rows).is_some() {
-        return Err(waits(Rule::Y21, "a further copy has got rows, which must be checked first").into());
+    match &method.input {
+        Input::Copies(copies) if copies.new_rival(has_rows).is_some() => {
+            Err(waits(Rule::Y21, "a further copy has got rows, which must be checked first").into())
+        }
+        Input::Target | Input::Copies(_) | Input::Kept(_) | Input::View(_) => Ok(()),
     }
-    Ok(())
 }
 
 fn begun_groups(groups: &[Group]) -> usize {
@@ -274,7 +277,7 @@ fn begun_groups(groups: &[Group]) -> usize {
 
 fn of_method(method: &Method, all: &[Ends]) -> Vec<Ends> {
     let mut own = all.to_vec();
-    own.iter_mut().for_each(|ends| ends.retain(|id, _| method.copies(id)));
+    own.iter_mut().for_each(|ends| ends.retain(|id, _| method.has_partition(id)));
     own
 }
 
@@ -288,11 +291,11 @@ fn show_progress(run: &mut Run<'_, impl RebuildPort>, method: &Method, copiers: 
     let progress = &mut run.view.progress;
     progress.copy.update(all.rows.saturating_sub(run.view.rows_left), all.rows, now_ms);
     if progress.comparison.done == 0 {
-        progress.comparison.total = if run.record.variant.runs_views() { all.rows } else { 2 * all.rows };
+        progress.comparison.total = if run.record.flow.origin.runs_views() { all.rows } else { 2 * all.rows };
     }
     progress.compared_per_copied = if is_throttled {
         pace::READS_PER_ROW
-    } else if method.adds_up() || run.record.variant.runs_views() {
+    } else if method.adds_up() || run.record.flow.origin.runs_views() {
         SUMMED_PER_COPIED
     } else {
         MERGED_PER_COPIED

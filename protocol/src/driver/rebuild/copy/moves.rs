@@ -103,8 +103,7 @@ impl Mover {
     ) -> Result<Vec<Statement>, Finding> {
         let storage = room.servers.get(&own.server.uuid).filter(|it| it.keeps_tiers(&method.mapping));
         let Some(storage) = storage else { return Ok(Vec::new()) };
-        let origins =
-            if run.record.variant.links_groups() { Pair::first_of_groups(pairs) } else { vec![*own] };
+        let origins = if run.record.flow.links_groups() { Pair::first_of_groups(pairs) } else { vec![*own] };
         let stores = Vec::from_iter(origins.iter().filter_map(|it| room.servers.get(&it.server.uuid)));
         let mut homes = BTreeMap::new();
         for (at, volume) in storage.volumes.iter().enumerate().skip(1) {

@@ -12,7 +12,6 @@ use crate::rebuild::changes::void_all;
 use crate::rebuild::chunks::unit::Unit;
 use crate::rebuild::method::Method;
 use crate::rebuild::table::block_numbers;
-use crate::record::rebuild::Variant;
 use crate::sql::marks::Mark;
 use crate::types::rule::Rule;
 
@@ -55,8 +54,8 @@ impl Numbering {
         let is_due = |table: &Table| table.name == method.mapping.old.name || !table.is_numbered();
         let tables = sources.iter().copied().chain(pairs.iter().map(Pair::candidate));
         let tables = Vec::from_iter(tables.filter(|(_, table)| is_due(table)));
-        if let Variant::Backfill(backfill) = &mut run.record.variant {
-            backfill.marked.extend(tables.iter().map(|(_, table)| table.uuid.clone()));
+        if let Some(views) = run.record.flow.origin.views_mut() {
+            views.marked.extend(tables.iter().map(|(_, table)| table.uuid.clone()));
         }
         if settings::set(run, Mark::Numbering, true, tables).await? {
             self.early_merges = None;

@@ -7,6 +7,7 @@ use crate::observation::rebuild::Server;
 use crate::rebuild::chunks::chunk::{Limit, Size, scaled};
 use crate::rebuild::chunks::threads;
 use crate::rebuild::method::Method;
+use crate::rebuild::method::input::Input;
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::rule::Rule;
@@ -87,16 +88,16 @@ impl Pace {
             grown(value, self.lost_slices.saturating_sub(LOSSES_BY_CHANCE)) >> self.halvings(Work::Copy)
         };
         let written = |value: Option<u64>| grown(value.unwrap_or(u64::MAX), self.lost_slices);
-        let size = match &method.feed {
+        let size = match &method.input {
             _ if is_sorted => ORDERED_CHUNK,
-            Some(feed) if !feed.relates_rows => VIEW_CHUNK,
-            _ => CHUNK,
+            Input::View(feed) if !feed.relates_rows => VIEW_CHUNK,
+            Input::Target | Input::Copies(_) | Input::Kept(_) | Input::View(_) => CHUNK,
         };
         let throttled = throttle.map(|rate| scaled(rate, CHUNK_SECONDS, READS_PER_ROW));
         Limit {
             read: Size { rows: read(size.rows), bytes: read(size.bytes) },
             written: Size { rows: written(max_rows), bytes: written(throttled) },
-            whole_parts: method.feed.as_ref().is_some_and(|it| it.relates_rows),
+            whole_parts: method.feed().is_some_and(|it| it.relates_rows),
         }
     }
 

@@ -17,13 +17,13 @@ use std::collections::BTreeMap;
 
 /// Fails if a row policy now hides rows of a table that a view joins.
 pub(super) async fn check_lookups(port: &impl RebuildPort, method: &Method) -> Result<(), Finding> {
-    let Some(feed) = method.feed.as_ref().filter(|it| !it.lookups.is_empty()) else { return Ok(()) };
+    let Some(feed) = method.feed().filter(|it| !it.lookups.is_empty()) else { return Ok(()) };
     port.filtered(&feed.lookups).await?.map_or(Ok(()), |table| Err(hidden_rows(&table)))
 }
 
 /// Fails if the query logs show that a row policy may have hidden rows of a joined table at some time during this round.
 pub(super) async fn check_logged_policies(round: &Round<'_, '_, impl RebuildPort>) -> Result<(), Finding> {
-    let Some(feed) = round.method.feed.as_ref().filter(|it| !it.lookups.is_empty()) else { return Ok(()) };
+    let Some(feed) = round.method.feed().filter(|it| !it.lookups.is_empty()) else { return Ok(()) };
     let since_ms = round.copiers.iter().map(|it| it.server.now_ms).min().unwrap_or(0);
     flush(round.run.port).await?;
     if round.run.port.policies_changed(&feed.lookups, since_ms).await? {

@@ -78,7 +78,7 @@ impl<'a, P: RebuildPort> Round<'a, '_, P> {
 
     /// Removes this group's statement from the record after it has ended, unless its outcome means that it may still take effect.
     pub(super) fn answered(&mut self, group: usize, outcome: LocalOutcome) {
-        let crosses_shards = self.method.variant.crosses_shards();
+        let crosses_shards = self.method.destination.crosses_shards();
         self.run.record.groups[group].open.take_if(|_| match outcome {
             LocalOutcome::Done | LocalOutcome::NotSent => true,
             // After an INSERT across shards has failed, the other shards may still be writing the rows that they received.
@@ -136,8 +136,11 @@ pub(super) async fn fetch_committed(
     let everywhere = Pair::all(&run.record.names, snapshot)?;
     let mut tables = Vec::from_iter(everywhere.iter().map(Pair::candidate));
     // A query across shards may read any replica, so in that case the sources are synced on all replicas too.
-    let readers =
-        if run.record.variant.crosses_shards() { everywhere } else { Pair::first_of_groups(&everywhere) };
+    let readers = if run.record.flow.destination.crosses_shards() {
+        everywhere
+    } else {
+        Pair::first_of_groups(&everywhere)
+    };
     tables.extend(readers.iter().flat_map(|pair| pair.sources(&run.record)));
     sync(run.port, tables).await?;
     Ok(copiers.iter().zip(&uncommitted).map(|(it, held)| committed(&it.source, held)).collect())

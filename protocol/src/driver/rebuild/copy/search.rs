@@ -68,7 +68,7 @@ impl<'a> Search<'a> {
         let (group, parts) = (&record.groups[at], round.copiers[at].parts());
         let mut rows = Chunk::all(group, &goals[at]);
         // A rebalance or a union scans the newest parts long before it copies them, so skip the blocks that earlier rounds have scanned.
-        for (id, range) in rows.ranges.iter_mut().filter(|_| method.variant.pools_rows()) {
+        for (id, range) in rows.ranges.iter_mut().filter(|_| method.pools_rows()) {
             range.start = group.watermark(id).scanned.clamp(range.start, range.end);
         }
         let copied = |at: usize| -> Ends {
@@ -98,8 +98,7 @@ impl<'a> Search<'a> {
             };
             // The scan stops at these blocks. Above them, a lagging replica may have a later row of a
             // key but lack an earlier one.
-            let ends =
-                if method.variant.pools_rows() { round.by_shard(reached) } else { [(0, reached(at))].into() };
+            let ends = if method.pools_rows() { round.by_shard(reached) } else { [(0, reached(at))].into() };
             let all_rows = round.copiers[record.linked(at)].iter().map(|it| it.source.rows()).sum();
             batches.push(batch(rows.ranges.clone(), ends, all_rows));
         }

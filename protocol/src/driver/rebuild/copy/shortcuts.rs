@@ -51,7 +51,7 @@ impl Shortcuts {
     /// which can name the column that differs.
     pub(super) fn may_skip_checksums(&self, method: &Method, record: &Rebuild) -> bool {
         let is_covered = method.is_plain()
-            || (method.compares_every_value() && method.is_of_a_rebuild() && !self.has_compared);
+            || (method.compares_every_value() && method.keeps_rows_in_place() && !self.has_compared);
         is_covered && record.corrections == 0
     }
 
@@ -65,7 +65,7 @@ impl Shortcuts {
         chunk: &Chunk,
         answer: &[Tally],
     ) {
-        if self.has_compared || method.feed.is_none() || table.has_patches {
+        if self.has_compared || method.reads_the_target() || table.has_patches {
             return;
         }
         let mut by_part: BTreeMap<&str, BTreeMap<u64, Sum>> = BTreeMap::new();

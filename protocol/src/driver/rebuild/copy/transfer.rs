@@ -88,7 +88,7 @@ pub(super) async fn copy_and_prove(
     }
     check_lookups(round.run.port, round.method).await?;
     let each = transfers.iter().map(|it| it.bytes(round.method, &round.run.record.groups[it.group], &[]));
-    round.room.take(if round.method.variant.pools_rows() { each.sum() } else { each.max().unwrap_or(0) })?;
+    round.room.take(if round.method.pools_rows() { each.sum() } else { each.max().unwrap_or(0) })?;
     let begun_ms = round.run.now_ms();
     let read = copy(round, &transfers).await?;
     check_lookups(round.run.port, round.method).await?;
@@ -129,7 +129,7 @@ async fn prove(
     transfers: &[Transfer<'_>],
     read: &[Checksum],
 ) -> Step<u64> {
-    if round.method.variant.pools_rows() {
+    if round.method.pools_rows() {
         // The INSERTs may have written to any replica, so fetch its parts before reading their checksums.
         sync(round.run.port, round.copiers.iter().map(|it| it.pair().candidate()).collect()).await?;
     }
@@ -228,7 +228,7 @@ async fn check_narrow_sums(
     groups: Range<usize>,
     after: &[Copier<'_>],
 ) -> Step<()> {
-    let Some(feed) = round.method.feed.as_ref().filter(|it| !it.narrow_sums.is_empty()) else {
+    let Some(feed) = round.method.feed().filter(|it| !it.narrow_sums.is_empty()) else {
         return Ok(());
     };
     for at in groups {
@@ -254,14 +254,14 @@ fn is_checked(round: &Round<'_, '_, impl RebuildPort>, transfers: &[Transfer<'_>
 }
 
 fn of_source(round: &Round<'_, '_, impl RebuildPort>, chunk: Chunk) -> Question {
-    match round.method.feed {
+    match round.method.feed() {
         Some(_) => Question::Fed { chunk, started_seconds: round.run.record.started_seconds },
         None => Question::Source(chunk),
     }
 }
 
 fn of_candidate(round: &Round<'_, '_, impl RebuildPort>, ranges: Ranges) -> Question {
-    match round.method.feed {
+    match round.method.feed() {
         Some(_) => Question::Results { ranges, started_seconds: round.run.record.started_seconds },
         None => Question::Landed(ranges),
     }
@@ -296,7 +296,7 @@ impl<'a> Transfer<'a> {
     fn bytes(&self, method: &Method, group: &Group, read: &[Tally]) -> u64 {
         let rows = if self.chunk.is_excluded {
             0
-        } else if method.feed.is_some() || read.is_empty() {
+        } else if !method.reads_the_target() || read.is_empty() {
             self.chunk.new_rows(group, self.source)
         } else {
             total(read).rows
@@ -352,7 +352,7 @@ impl<'a> Batch<'a> {
         for Transfer { group, source, chunk, .. } in &self.transfers {
             chunk.commit(&mut groups[*group], source, after[*group].parts().new);
         }
-        if method.feed.is_some() {
+        if !method.reads_the_target() {
             // A backfill keeps running totals of its checksums (the ledger) for the final comparison. The totals of groups that
             // exchange rows are only ever compared together, so all sums go to the first group.
             groups[self.groups.clone()].iter_mut().for_each(|group| _ = group.ledger.get_or_insert_default());
@@ -375,9 +375,9 @@ impl<'a> Batch<'a> {
         } else {
             String::new()
         };
-        let likeliest = if method.feed.is_some() {
+        let likeliest = if !method.reads_the_target() {
             "the view's query may give other rows each time, as a JOIN with a changing table does; otherwise "
-        } else if method.variant.crosses_shards() {
+        } else if method.destination.crosses_shards() {
             "the weights or the shards may have changed during the rebalance; otherwise "
         } else {
             ""

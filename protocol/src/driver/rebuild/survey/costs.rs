@@ -57,7 +57,7 @@ pub(super) async fn warnings(
                     "{name} has had a DELETE lately after which its partitions must be compared again; the switch needs a break in such DELETEs for as long as one comparison takes"
                 ));
             }
-            if !outcomes.is_empty() && own.feed.is_none() {
+            if !outcomes.is_empty() && own.reads_the_target() {
                 warnings.insert(format!(
                     "no pause stops an UPDATE or a DELETE of {name}; after one that comes during the switch the rebuild ends as Failed, and you must repeat it on the new table"
                 ));

@@ -10,7 +10,6 @@ use crate::rebuild::candidate::redesign::difference::{alter_instead, difference}
 use crate::rebuild::candidate::redesign::ttl::expires_sooner;
 use crate::rebuild::candidate::redesign::{on_every_server, shape_of};
 use crate::rebuild::risk::Risk;
-use crate::record::rebuild::Variant;
 use crate::sql::engine::Engine;
 use crate::sql::lexer::has_name;
 use crate::sql::quoting::identifier;
@@ -23,7 +22,7 @@ pub(super) fn changes(request: &Request, tables: Both<&Table>) -> Result<Vec<Str
     let (old, new) = (shape_of(&tables.old.create_query)?, shape_of(&tables.new.create_query)?);
     let table = on_every_server(tables.old, &request.names.cluster);
     let mut lines = difference(&old, &new);
-    if request.variant == Variant::Plain {
+    if !request.flow.has_work_of_its_own() {
         lines.extend(alter_instead(&table, &old, &new));
     }
     Ok(lines)

@@ -7,6 +7,7 @@ use crate::driver::rebuild::request::Request;
 use crate::rebuild::candidate::filter::{invalid, unsteady};
 use crate::rebuild::chunks::chunk::Chunk;
 use crate::rebuild::method::Method;
+use crate::rebuild::method::input::Input;
 use crate::rebuild::risk::Risk;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -16,7 +17,7 @@ use crate::types::server_error::{ACCESS_DENIED, QueryError};
 /// A backfill leaves its sources as they are, and checks the history of its target itself.
 pub(super) fn check_risk(request: &Request) -> Result<(), Finding> {
     if request.filter.is_none()
-        || request.variant.runs_views()
+        || request.flow.origin.runs_views()
         || request.accepted.contains(&Risk::LostHistory)
     {
         return Ok(());
@@ -35,7 +36,7 @@ pub(super) async fn try_condition(
     for method in method.each() {
         let Some(condition) = &method.filter else { continue };
         // A view's own method would try it on the view's results.
-        let source = &Method { feed: None, ..method.clone() };
+        let source = &Method { input: Input::Target, ..method.clone() };
         for Pair { server, .. } in copiers {
             let reader = Reader { port, method: source, server };
             if let Err(error) = reader.try_expression(condition).await {

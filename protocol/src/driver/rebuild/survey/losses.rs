@@ -19,7 +19,7 @@ impl Losses {
     pub(super) async fn sample(reader: &Reader<'_, impl RebuildPort>, step: u64) -> Result<Self, QueryError> {
         let (method, rules) = (reader.method, &reader.method.criteria.own_expiry);
         let has_another_ttl = !rules.new.is_empty() && rules.new != rules.old;
-        if method.variant.runs_views() || (method.filter.is_none() && !has_another_ttl) {
+        if method.runs_views() || (method.filter.is_none() && !has_another_ttl) {
             return Ok(Self::default());
         }
         let found = reader.ask(Question::Losses { step, now_seconds: reader.server.now_seconds() }).await?;

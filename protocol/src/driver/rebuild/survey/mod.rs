@@ -1,20 +1,16 @@
 //! Examines the tables, disks and writers of a rebuild, to decide how to copy the rows and to find every reason to refuse. It
 //! only reads, so the `plan` command runs it too. Rules Y-1 and Y-9.
 
-mod backfill;
 mod costs;
 mod definition;
 mod expiry;
 mod filter;
-mod history;
 mod losses;
-mod neighbours;
 mod outlook;
-mod rebalance;
-mod replicate;
 mod scene;
 mod servers;
 mod trial;
+mod variants;
 mod writers;
 
 use super::dictionaries::{Dictionaries, check_agreement};
@@ -41,9 +37,8 @@ use crate::rebuild::method::Method;
 use crate::rebuild::space::crowding;
 use crate::rebuild::space::storage::Storage;
 use crate::rebuild::table::block_numbers;
-use crate::rebuild::variants::backfill::all_at_once;
 use crate::rebuild::variants::replicate::statement_warnings;
-use crate::record::rebuild::{Backfilling, Rebalancing, Rebuild, Variant};
+use crate::record::rebuild::{Flow, Origin, Rebuild, StoredSharding, StoredViews};
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
@@ -54,7 +49,10 @@ use futures_util::future::join_all;
 use outlook::Sample;
 use scene::Scene;
 use std::collections::{BTreeMap, BTreeSet};
+use variants::{CopyChecks, Found};
 use writers::Writers;
+
+pub(super) use variants::check_copies;
 
 /// The record has an entry for each partition of each shard.
 const PARTITIONS_MAX: usize = 10_000;
@@ -70,7 +68,7 @@ pub(super) struct Surveyor {
     logs: SurveyedLogs,
     kept_rows: KeptRows,
     sample: Option<Sample>,
-    union: replicate::Union,
+    copies: CopyChecks,
     last: Option<Surveyed>,
 }
 
@@ -117,7 +115,7 @@ pub(super) struct Survey {
     pub(super) snapshot: TableSnapshot,
     /// The tables that hold back inserts on some server.
     pub(super) holding: BTreeSet<TableName>,
-    pub(super) variant: Variant<Backfilling, Rebalancing>,
+    pub(super) flow: Flow<StoredViews, StoredSharding>,
     /// How many rows there are to copy.
     rows: u64,
 }
@@ -145,9 +143,9 @@ pub(super) async fn first_survey(
     view.rows_left = found.rows;
     view.bytes_left = view.bytes;
     let pairs = Pair::all(&request.names, &found.snapshot)?;
-    trial::check_candidate(&pairs, found.variant == Variant::Union)?;
+    trial::check_candidate(&pairs, found.flow.origin.unites_copies())?;
     trial::check_mutations(&found.snapshot)?;
-    request.variant.backfill().map_or(Ok(()), |kept| check_kept(kept, &pairs))?;
+    request.flow.origin.views().map_or(Ok(()), |kept| check_kept(kept, &pairs))?;
     let copiers = Pair::first_of_groups(&pairs);
     let servers = Vec::from_iter(copiers.iter().map(|it| it.server));
     check_agreement(&Dictionaries::default().hashes(port, &found.method, &servers).await?)?;
@@ -169,7 +167,7 @@ pub(super) async fn survey(
     surveyor: &mut Surveyor,
     view: &mut View,
 ) -> Result<Survey, Finding> {
-    let Surveyor { logs, kept_rows, sample, union, .. } = surveyor;
+    let Surveyor { logs, kept_rows, sample, copies, .. } = surveyor;
     let has_begun = view.record.as_ref().is_some_and(Rebuild::has_begun);
     // A backfill reports all that refuses it in one message.
     let mut refusals = Vec::new();
@@ -177,13 +175,12 @@ pub(super) async fn survey(
     let pairs = scene.pairs()?;
     let copiers = Pair::first_of_groups(&pairs);
     let first = copiers.first().ok_or_else(crate::driver::intent::invariant)?;
-    let sources =
-        copiers.iter().map(|it| Source::parts(&Source::all(&scene.variant, it.server, it.tables.old)));
+    let sources = copiers.iter().map(|it| Source::parts(&Source::all(&scene.flow, it.server, it.tables.old)));
     let sources = Vec::from_iter(sources);
     let size = Size::of(sources.iter().flat_map(|it| &it.list));
     view.bytes = size.bytes;
 
-    let lookups = backfill::lookups(&scene).await?;
+    let lookups = variants::lookups(&scene).await?;
     let mut described = describe(&scene, &lookups).await?;
     let method = Method::of(first.tables, &described.structures, request.terms());
     let mapping = method.as_ref().ok().map(|it| &it.mapping);
@@ -199,20 +196,9 @@ pub(super) async fn survey(
     let mut storage = port.storage(&request.names).await?;
     view.disk_bytes = Some(disk_bytes(&storage, &pairs));
     let too_large_to_drop = storage.values().find_map(Storage::drop_warning);
-    let variant = match &scene.variant {
-        _ if request.replicates && replicate::extend(&scene, &mut storage, &mut method).await? => {
-            Variant::Union
-        }
-        Variant::Plain | Variant::Union => Variant::Plain,
-        Variant::Backfill(backfill) => {
-            let shardings =
-                backfill::extend(&scene, &writers, &lookups, &described, &mut method, &mut refusals).await?;
-            Variant::Backfill(Backfilling { shardings, ..backfill.clone() })
-        }
-        Variant::Rebalance(distributed) => Variant::Rebalance(
-            rebalance::extend(&scene, distributed, &mut described, &mut storage, &mut method).await?,
-        ),
-    };
+    let found =
+        Found { writers: &writers, lookups: &lookups, described: &mut described, storage: &mut storage };
+    let flow = variants::extend(&scene, found, &mut method, &mut refusals).await?;
     let (threads, of_threads) = threads::choose(request.max_threads, &described.allowances, size.bytes);
     view.threads = (threads > 0).then_some(threads);
     method.adapt_to(&described.profiles, &described.newer_settings, threads);
@@ -236,9 +222,7 @@ pub(super) async fn survey(
     );
     view.warnings.extend(deduplication::warning(first.tables));
     view.warnings.extend(statement_warnings(first.tables));
-    if variant == Variant::Union {
-        refusals.extend(union.check(&scene, &method, view).await.err());
-    }
+    refusals.extend(copies.check(&scene, &method, view).await.err());
     view.warnings.extend(costs::warnings(port, request, &method, &copiers).await?);
     if sample.is_none() {
         let largest = copiers.iter().max_by_key(|it| it.tables.old.parts.rows()).unwrap_or(first);
@@ -248,7 +232,7 @@ pub(super) async fn survey(
     view.warnings.splice(..0, sample.iter().flat_map(|it| it.losses.warnings(size.rows)));
     outlook::show(view, &method, *sample, &storage, copiers.len());
 
-    refusals.extend(check_partitions(&sources, variant.links_groups()).err());
+    refusals.extend(check_partitions(&sources, flow.links_groups()).err());
     refusals.extend(check_servers(&described, &storage).err());
     refusals.extend(servers::check_alike(&pairs, &described.settings, &method).err());
     refusals.extend(servers::check_all_fetches(&pairs, &storage).err());
@@ -264,7 +248,8 @@ pub(super) async fn survey(
     }
     let feeders = or_refusal(writers.inflow.feeders(&request.databases), &mut refusals);
     let unpausable = or_refusal(writers.check(&scene), &mut refusals);
-    let loses_history = or_refusal(history::check(&scene, logs, &writers, &method).await, &mut refusals);
+    let loses_history =
+        or_refusal(variants::check_history(&scene, logs, &writers, &method).await, &mut refusals);
     refusals.extend(kept_rows.check(port, request, &method, &copiers).await.err());
     refuse(&Reader { port, method: &method, server: first.server }, refusals).await?;
     Ok(Survey {
@@ -277,7 +262,7 @@ pub(super) async fn survey(
         unpausable: unpausable.or(loses_history),
         snapshot: scene.snapshot,
         holding: scene.activity.members.into_iter().flat_map(|it| it.holding).collect(),
-        variant,
+        flow,
         rows: size.rows,
     })
 }
@@ -289,13 +274,13 @@ fn or_refusal<T: Default>(result: Result<T, Finding>, refusals: &mut Vec<Finding
 /// Fails with the first refusal. A backfill adds all others that block it.
 async fn refuse(reader: &Reader<'_, impl RebuildPort>, mut refusals: Vec<Finding>) -> Result<(), Finding> {
     let Some(first) = refusals.first() else { return Ok(()) };
-    if first.severity != Severity::Block || !reader.method.variant.runs_views() {
+    if first.severity != Severity::Block || !reader.method.runs_views() {
         return Err(first.clone());
     }
     refusals.retain(|it| it.severity == Severity::Block);
     // Otherwise the trial would find these later, with a message of its own.
-    refusals.extend(trial::refusals_of_views(reader).await.unwrap_or_default());
-    all_at_once(refusals)
+    refusals.extend(variants::refusals_of_views(reader).await.unwrap_or_default());
+    variants::all_at_once(refusals)
 }
 
 async fn read_scene<'a, P: RebuildPort>(
@@ -306,27 +291,28 @@ async fn read_scene<'a, P: RebuildPort>(
     let (names, activity) = (&request.names, port.catalog().activity().await);
     read_failures(&activity.failures).map_or(Ok(()), Err)?;
     let inlets = Inlets::of(SnapshotRequest::of(names).target, &activity.members);
-    let routes = backfill::routes(request, &inlets, &activity, refusals)?;
+    let routes = variants::routes(request, &inlets, &activity, refusals)?;
     let ask = SnapshotRequest {
         others: inlets.tables().cloned().collect(),
         with_detached: true,
         ..sources::request(names, &routes)
     };
     let snapshot = port.snapshot(&ask).await;
-    let variant = match request.variant.clone() {
-        Variant::Plain | Variant::Union => Variant::Plain,
-        Variant::Rebalance(distributed) => Variant::Rebalance(distributed),
-        Variant::Backfill(kept) => Variant::Backfill(Backfilling {
+    let origin = match &request.flow.origin {
+        Origin::Target => Origin::Target,
+        Origin::Copies => Origin::Copies,
+        Origin::Views(kept) => Origin::Views(StoredViews {
             design: sources::design(&routes, &snapshot),
             source_uuids: snapshot.among(&ask.sources).iter().map(|(_, it)| it.uuid.clone()).collect(),
             routes,
-            kept,
+            kept: kept.clone(),
             shardings: Vec::new(),
             marked: BTreeSet::new(),
             hidden_changes: 0,
         }),
     };
-    Ok(Scene { port, request, activity, inlets, snapshot, variant })
+    let flow = Flow { origin, destination: request.flow.destination.clone() };
+    Ok(Scene { port, request, activity, inlets, snapshot, flow })
 }
 
 /// Besides both tables, it describes the sources of the views, their Distributed tables and what they look up, or else a rebalance's
@@ -335,10 +321,10 @@ async fn describe(
     scene: &Scene<'_, impl RebuildPort>,
     lookups: &[TableName],
 ) -> Result<Description, Finding> {
-    let mut others = Vec::from_iter(scene.variant.routes().iter().map(|it| it.source.clone()));
-    others.extend(scene.variant.routes().iter().filter_map(|it| it.through.clone()));
+    let mut others = Vec::from_iter(scene.flow.origin.routes().iter().map(|it| it.source.clone()));
+    others.extend(scene.flow.origin.routes().iter().filter_map(|it| it.through.clone()));
     others.extend_from_slice(lookups);
-    others.extend(scene.variant.rebalance().cloned());
+    others.extend(scene.flow.destination.sharding().cloned());
     scene.port.describe(&scene.request.names, &others).await
 }
 

@@ -91,7 +91,7 @@ pub(super) fn show(
     groups: usize,
 ) {
     // A backfill may add any number of partitions.
-    view.partitions = sample.filter(|_| !method.variant.runs_views()).map(|it| it.partitions);
+    view.partitions = sample.filter(|_| !method.runs_views()).map(|it| it.partitions);
     view.warnings.extend(sample.and_then(|it| it.warning(groups)));
     let mixes_tiers = sample.is_none_or(|it| it.mixes_tiers);
     view.warnings.extend(servers.values().find_map(|it| it.tier_warning(&method.mapping, mixes_tiers)));

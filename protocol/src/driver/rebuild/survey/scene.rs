@@ -10,7 +10,7 @@ use crate::driver::rebuild::request::Request;
 use crate::observation::rebuild::{SnapshotRequest, TableSnapshot};
 use crate::observation::unread::read_failures;
 use crate::rebuild::method::sharding::Sharding;
-use crate::record::rebuild::{Backfilling, Variant};
+use crate::record::rebuild::{Flow, StoredViews};
 use crate::sql::parse::TableName;
 use crate::types::canonical::Digest;
 use crate::types::finding::Finding;
@@ -24,7 +24,7 @@ pub(super) struct Scene<'a, P> {
     /// It has the tables of `inlets` too.
     pub(super) snapshot: TableSnapshot,
     /// A backfill has its views by now, and a rebalance only the name of its Distributed table.
-    pub(super) variant: Variant<Backfilling, TableName>,
+    pub(super) flow: Flow<StoredViews, TableName>,
 }
 
 impl<P> Scene<'_, P> {

@@ -20,7 +20,7 @@ pub(super) fn check_alike(
     settings: &BTreeMap<ServerUuid, Settings>,
     method: &Method,
 ) -> Result<(), Finding> {
-    let crosses_shards = method.each().any(|it| it.variant.crosses_shards());
+    let crosses_shards = method.each().any(|it| it.destination.crosses_shards());
     for first in Pair::first_of_candidates(pairs) {
         let peers = pairs.iter().filter(|it| crosses_shards || it.group().new == first.group().new);
         let servers = peers.filter_map(|it| Some((it.server.label.as_str(), settings.get(&it.server.uuid)?)));
@@ -40,13 +40,13 @@ pub(super) fn check_alike(
 fn dependent_step(difference: &Difference, method: &Method) -> Option<String> {
     let Mapping { old, new, inserted } = &method.mapping;
     let decides = |expression: &str, table: &Side| difference.decides(expression, &table.zones());
-    let key = method.variant.rebalance().and_then(|it| it.key.as_ref());
+    let key = method.destination.sharding().and_then(|it| it.key.as_ref());
     if key.is_some_and(|key| decides(key, new)) {
         return Some("the sharding key".to_owned());
     }
     // The comparison computes a row's old partition on the shard that the row has moved to.
-    if method.variant.crosses_shards()
-        && method.feed.is_none()
+    if method.destination.crosses_shards()
+        && method.reads_the_target()
         && decides(&method.criteria.old_partition_key.old.join(", "), old)
     {
         return Some("target: its PARTITION BY".to_owned());
@@ -54,7 +54,7 @@ fn dependent_step(difference: &Difference, method: &Method) -> Option<String> {
     if method.filter.as_ref().is_some_and(|filter| decides(filter, old)) {
         return Some("where: the filter".to_owned());
     }
-    if let Some(feed) = &method.feed {
+    if let Some(feed) = method.feed() {
         return decides(&feed.query.over(""), old).then(|| format!("backfill: the view {}", feed.view.table));
     }
     let converted = inserted.iter().find(|it| decides(&it.value(), old))?;

@@ -1,7 +1,7 @@
 //! Y-1: what is checked only before the start. Each query runs over no rows, so that a rebuild does not copy for a day to learn that
 //! it cannot run.
 
-use super::backfill::{unsteady_functions, unusable};
+use super::variants;
 use crate::driver::rebuild::dictionaries::GRANTS;
 use crate::driver::rebuild::failure::refused;
 use crate::driver::rebuild::pair::Pair;
@@ -16,17 +16,15 @@ use crate::rebuild::comparison::division::Keys;
 use crate::rebuild::comparison::identity::Scan;
 use crate::rebuild::method::Method;
 use crate::rebuild::variants::backfill;
-use crate::rebuild::variants::rebalance;
-use crate::record::rebuild::Variant;
 use crate::sql::parse::TableName;
 use crate::sql::quoting::{identifier, literal};
 use crate::types::code::ErrorCode;
-use crate::types::finding::{Finding, Severity};
+use crate::types::finding::Finding;
 use crate::types::rule::Rule;
 use crate::types::server_error::{ACCESS_DENIED, QueryError, SYNTAX_ERROR};
 
 /// The survey of a union has checked which servers replicate its candidate.
-pub(super) fn check_candidate(pairs: &[Pair<'_>], is_union: bool) -> Result<(), Finding> {
+pub(super) fn check_candidate(pairs: &[Pair<'_>], unites_copies: bool) -> Result<(), Finding> {
     if let Some((server, new)) = pairs.iter().map(Pair::candidate).find(|(_, new)| new.parts.rows() > 0) {
         let (table, rows, on) = (&new.name.table, new.parts.rows(), &server.label);
         let message =
@@ -34,7 +32,7 @@ pub(super) fn check_candidate(pairs: &[Pair<'_>], is_union: bool) -> Result<(), 
         return Err(Rule::Y1.blocks(ErrorCode::CandidateInvalid, message));
     }
     let is_alike = |one: &Pair<'_>, other: &Pair<'_>| {
-        (is_union || (one.group().old == other.group().old) == (one.group().new == other.group().new))
+        (unites_copies || (one.group().old == other.group().old) == (one.group().new == other.group().new))
             && one.tables.map(Table::definition) == other.tables.map(Table::definition)
     };
     if !pairs.iter().all(|one| pairs.iter().all(|other| is_alike(one, other))) {
@@ -110,70 +108,13 @@ pub(super) async fn try_everything(
     reader: &Reader<'_, impl RebuildPort>,
     request: &Request,
 ) -> Result<(), Finding> {
-    match &request.variant {
-        Variant::Plain | Variant::Union => {}
-        Variant::Backfill(_) => backfill::all_at_once(refusals_of_views(reader).await?)?,
-        Variant::Rebalance(distributed) => {
-            try_sharding(reader, |why| rebalance::refused(distributed, why)).await?;
-        }
-    }
-    if request.guards_history() {
-        try_comparison(reader).await?;
-    }
+    variants::try_queries(reader, request).await?;
     try_expressions(reader, request).await?;
-    let copies_the_target = request.variant.backfill().is_none_or(|kept| !kept.is_empty());
-    for method in reader.method.each().filter(|it| copies_the_target || it.feed.is_some()) {
+    let copies_the_target = request.flow.origin.views().is_none_or(|kept| !kept.is_empty());
+    for method in reader.method.each().filter(|it| copies_the_target || !it.reads_the_target()) {
         try_queries(&Reader { method, ..*reader }).await?;
     }
     Ok(())
-}
-
-/// Y-12: each view's query must run over a chunk, and give a row the same result at any time.
-pub(super) async fn refusals_of_views(
-    reader: &Reader<'_, impl RebuildPort>,
-) -> Result<Vec<Finding>, Finding> {
-    let mut refusals = unsteady_functions(reader).await?;
-    for (method, feed) in reader.method.feeds() {
-        let own = Reader { method, ..*reader };
-        let answer = own.ask(Question::Source(Chunk::default())).await;
-        refusals.extend(answer.err().map(|it| unusable(&feed.view, own.server, it)));
-        if method.variant.crosses_shards() {
-            let refuse = |why: &str| backfill::refused(&feed.view, format!("its Distributed table {why}"));
-            refusals.extend(try_sharding(&own, refuse).await.err());
-        }
-    }
-    let transient = refusals.iter().find(|it| it.severity != Severity::Block).cloned();
-    transient.map_or(Ok(refusals), Err)
-}
-
-/// Y-13: the keys and totals of the target must be comparable with those of the candidate.
-async fn try_comparison(reader: &Reader<'_, impl RebuildPort>) -> Result<(), Finding> {
-    let question =
-        Question::Lost { ranges: Ranges::new(), keys: Keys::OfNewRows, now_seconds: 0, across: None };
-    let Err(error) = reader.ask(question).await else { return Ok(()) };
-    if error.is_transient() {
-        return Err(reader.refused(error));
-    }
-    let message = format!(
-        "backfill: the candidate cannot be compared with the target ({error}); keep the types of its keys and totals, or add LostHistory to spec.accept"
-    );
-    Err(Rule::Y13.blocks(ErrorCode::RowCountMismatch, message))
-}
-
-/// Y-14: the sharding key must be deterministic, and the `rebuildUser` must reach the other shards.
-async fn try_sharding(
-    reader: &Reader<'_, impl RebuildPort>,
-    refuse: impl Fn(&str) -> Finding,
-) -> Result<(), Finding> {
-    let why = "has a sharding key that is neither deterministic nor rand(); choose another key";
-    let unusable = |error: QueryError| match error {
-        NOT_DETERMINISTIC => refuse(why),
-        _ => refused("a query over all shards", &reader.server.label, error),
-    };
-    if let Some(key) = reader.method.variant.rebalance().and_then(|it| it.key.as_ref()) {
-        reader.try_expression(key).await.map_err(unusable)?;
-    }
-    reader.ask(Question::Shards).await.map(drop).map_err(unusable)
 }
 
 /// `spec.columns`, and the defaults of new key columns, must give a row the same value each time.
@@ -227,7 +168,7 @@ async fn try_queries(reader: &Reader<'_, impl RebuildPort>) -> Result<(), Findin
 }
 
 fn comparisons(method: &Method) -> Vec<Comparison> {
-    if method.adds_up() || method.feed.is_some() {
+    if method.adds_up() || !method.reads_the_target() {
         let of = |of_candidate| Comparison::Parts {
             of_candidate,
             names: Vec::new(),

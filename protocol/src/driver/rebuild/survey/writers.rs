@@ -138,5 +138,5 @@ async fn refreshable_views(
 
 /// Y-17: the queued results of a view are sent in the pause, and would wait in the closed workload of their writer.
 fn can_hold<P>(scene: &Scene<'_, P>) -> bool {
-    scene.variant.routes().iter().all(|it| it.through.is_none())
+    scene.flow.origin.routes().iter().all(|it| it.through.is_none())
 }

@@ -22,7 +22,7 @@ const ESTIMATE_ERROR: u32 = 20_000;
 impl History {
     pub(super) fn of(mapping: &Mapping, views: &[Method], kept: &Partitions) -> Self {
         let Mapping { old, new, .. } = mapping;
-        let feeds = Vec::from_iter(views.iter().filter_map(|it| it.feed.as_ref()));
+        let feeds = Vec::from_iter(views.iter().filter_map(|it| it.feed()));
         let relates_rows = feeds.iter().any(|it| it.relates_rows);
         let counts_rows = !new.merges_rows() && !relates_rows && !feeds.iter().any(|it| it.groups_rows);
         let (mut totals, mut uncompared, mut has_sum) = (Vec::new(), Vec::new(), false);

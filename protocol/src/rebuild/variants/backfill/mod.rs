@@ -22,14 +22,15 @@ use crate::rebuild::comparison::criteria::Criteria;
 use crate::rebuild::comparison::identity::{Scan, Value};
 use crate::rebuild::method::feed::{Feed, Merged, Split};
 use crate::rebuild::method::history::History;
+use crate::rebuild::method::input::{Input, Recomputation};
 use crate::rebuild::method::sharding::Sharding;
-use crate::rebuild::method::{Method, Recomputation, check_engines};
+use crate::rebuild::method::{Method, check_engines};
 use crate::rebuild::risk::Risk;
 use crate::rebuild::table::column::Column;
 use crate::rebuild::table::expression::{bare, reads};
 use crate::rebuild::table::query::{self, Query};
 use crate::rebuild::table::side::{Family, Side, Structure};
-use crate::record::rebuild::{Route, Variant};
+use crate::record::rebuild::{Destination, Route};
 use crate::sql::parse::{TableName, tokenize};
 use crate::sql::quoting::{identifier, literal};
 use crate::sql::varying::is_clock;
@@ -63,6 +64,10 @@ impl Feed {
                 self.signed_sums.join(", ")
             );
         }
+        self.refused(why)
+    }
+
+    pub(crate) fn refused(&self, why: String) -> Finding {
         refused(&self.view, why)
     }
 }
@@ -151,7 +156,7 @@ impl Backfill<'_> {
                 .push(format!("these partitions keep their rows, and get none of the history: {ids}"));
         }
         let history = History::of(&method.mapping, &methods, self.kept);
-        method.variant = Variant::Backfill(Recomputation { views: methods, history });
+        method.input = Input::Kept(Recomputation { views: methods, history });
     }
 
     fn check_tables(&mut self, method: &Method, views: &[Method]) {
@@ -257,9 +262,9 @@ impl Backfill<'_> {
             scans: Vec::from_iter(self.check_the_order(&mapping, &feed, sharding.is_some())),
             criteria: Criteria::of_view(source, new),
             warnings: warnings(view, &reading, &feed),
-            variant: sharding.map(Variant::Rebalance).unwrap_or_default(),
+            destination: sharding.map(Destination::ByKey).unwrap_or_default(),
             mapping,
-            feed: Some(feed),
+            input: Input::View(Box::new(feed)),
             ..Method::default()
         })
     }

@@ -6,6 +6,7 @@ use super::grouping::Grouping;
 use super::select::{Select, has_lambda};
 use crate::rebuild::candidate::mapping::{Inserted, Mapping};
 use crate::rebuild::method::Method;
+use crate::rebuild::method::input::Input;
 use crate::rebuild::table::aggregates::{is_state, plain};
 use crate::rebuild::table::column::Column;
 use crate::rebuild::table::narrow_sum::{NARROW_INTEGERS, NarrowSum};
@@ -87,8 +88,8 @@ pub(super) fn limit_sums(table: &Side, views: &mut [Method]) {
     let sums = NarrowSum::all(table, |Column { name, .. }| {
         types.get(name).map_or(identifier(name), |data_type| format!("to{data_type}({})", identifier(name)))
     });
-    for Method { mapping, feed, .. } in views {
-        let Some(feed) = feed else { continue };
+    for Method { mapping, input, .. } in views {
+        let Input::View(feed) = input else { continue };
         let filled = types.iter().filter(|(name, _)| mapping.inserted(name).is_some());
         feed.guards.extend(filled.filter_map(|(name, data_type)| guard(&identifier(name), data_type)));
         feed.narrow_sums.clone_from(&sums);

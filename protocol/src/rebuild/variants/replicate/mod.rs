@@ -17,11 +17,11 @@ mod stamps;
 use crate::observation::rebuild::{Both, Table, TableSnapshot};
 use crate::rebuild::method::Method;
 use crate::rebuild::method::copies::Copies;
+use crate::rebuild::method::input::Input;
 use crate::rebuild::space::storage::Storage;
 use crate::rebuild::table::column::Column;
 use crate::rebuild::table::expression::bare;
 use crate::rebuild::table::side::{Family, Side};
-use crate::record::rebuild::Variant;
 use crate::sql::quoting::identifier;
 use crate::types::identity::ServerUuid;
 use std::collections::BTreeMap;
@@ -77,8 +77,7 @@ impl Copies {
             format!("for a key that several copies have, merges keep any one value of {}", names.join(", "))
         }));
         method.warnings.push(NO_WAY_BACK.to_owned());
-        method.variant = Variant::Union;
-        method.copies = self;
+        method.input = Input::Copies(self);
     }
 }
 

@@ -287,7 +287,7 @@ pub(crate) fn logged_warning(users: &BTreeSet<String>) -> Option<String> {
 mod tests {
     use super::*;
     use crate::admission::activity::{Forwarder, MemberActivity};
-    use crate::rebuild::method::copies::Copy;
+    use crate::rebuild::method::copies::PlainCopy;
 
     fn named(table: &str) -> TableName {
         TableName { database: "d".to_owned(), table: table.to_owned() }
@@ -321,7 +321,7 @@ mod tests {
                 .map(|(name, value)| (name.to_owned(), value.to_owned()));
             (uuid.clone(), Configuration { macros: macros.into(), ..Configuration::default() })
         };
-        let all = uuids.iter().map(|it| Copy { server: it.clone(), shard: 1, rows: 0 }).collect();
+        let all = uuids.iter().map(|it| PlainCopy { server: it.clone(), shard: 1, rows: 0 }).collect();
         Surroundings {
             target: &named("t"),
             copies: &Copies { cluster: "main".to_owned(), all },

@@ -4,7 +4,7 @@ use super::{needs_an_order, stamps};
 use crate::observation::rebuild::TableSnapshot;
 use crate::rebuild::comparison::criteria::{Aggregate, Content};
 use crate::rebuild::method::Method;
-use crate::rebuild::method::copies::Copy;
+use crate::rebuild::method::copies::{Copies, PlainCopy};
 use crate::rebuild::table::column::Column;
 use crate::rebuild::table::expression::names;
 use crate::rebuild::table::side::Family;
@@ -26,6 +26,7 @@ const KEEP_ONE: &str = "Have each row inserted on one replica only. Give one rep
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Probe {
+    pub copies: Copies,
     /// A run of the sample begins every so many rows of a part.
     pub stride: u64,
     /// By these elements of the sorting key, the primary index finds the sample's rows on another copy.
@@ -60,7 +61,7 @@ pub(crate) struct Overlap {
 
 impl Probe {
     /// `snapshot` has the target and every table or view that fills it.
-    pub(crate) fn of(method: &Method, snapshot: &TableSnapshot) -> Self {
+    pub(crate) fn of(method: &Method, copies: &Copies, snapshot: &TableSnapshot) -> Self {
         let table = &method.mapping.old;
         let stamped = stamps::stamped(snapshot.servers.iter().flat_map(|it| &it.tables));
         let unstamped = |elements: &[String]| -> Vec<String> {
@@ -101,7 +102,8 @@ impl Probe {
                 .filter(|it| !has_totals && is_day(it))
                 .cloned()
                 .collect(),
-            stride: (method.copies.all.iter().map(|it| it.rows).sum::<u64>() / RUNS).max(1),
+            copies: copies.clone(),
+            stride: (copies.all.iter().map(|it| it.rows).sum::<u64>() / RUNS).max(1),
             // IN does not find a key that has a NULL.
             key: if method.has_nullable_key() { Vec::new() } else { key },
             sameness,
@@ -122,8 +124,8 @@ pub(crate) fn line(server: &str, rows: u64, overlap: Option<&Overlap>) -> String
 }
 
 /// Fails if the engine would merge the rows of several copies by an order that nobody knows.
-pub(crate) fn check_order(method: &Method) -> Result<(), Finding> {
-    if method.copies.rivals().is_empty() || !needs_an_order(&method.mapping.old) {
+pub(crate) fn check_order(method: &Method, copies: &Copies) -> Result<(), Finding> {
+    if copies.rivals().is_empty() || !needs_an_order(&method.mapping.old) {
         return Ok(());
     }
     let engine = method.mapping.old.family;
@@ -138,17 +140,18 @@ pub(crate) fn check_order(method: &Method) -> Result<(), Finding> {
 /// Fails if the union would repeat rows, unless the author accepts that and the copies are not simply equal.
 pub(crate) fn check_overlaps(
     method: &Method,
+    copies: &Copies,
     probe: &Probe,
     overlaps: &BTreeMap<ServerUuid, Overlap>,
     accepts_repeats: bool,
 ) -> Result<(), Finding> {
     let family = method.mapping.old.family;
     let refused = |why: &str| Rule::Y21.blocks(ErrorCode::RowCountMismatch, format!("target: {why}"));
-    let total = |copies: &[Copy], count: fn(&Overlap) -> u64| -> u64 {
-        copies.iter().filter_map(|it| overlaps.get(&it.server)).map(count).sum()
+    let total = |some: &[PlainCopy], count: fn(&Overlap) -> u64| -> u64 {
+        some.iter().filter_map(|it| overlaps.get(&it.server)).map(count).sum()
     };
     // In a ReplacingMergeTree, equal rows merge unless each server has given them a key of its own, which the sample does not show.
-    for shard in method.copies.by_shard().filter(|_| probe.shows_harm() && family != Family::Replacing) {
+    for shard in copies.by_shard().filter(|_| probe.shows_harm() && family != Family::Replacing) {
         let (sampled, mirrored) = (total(shard, |it| it.sampled), total(shard, |it| it.mirrored));
         if mirrored > 0 && 100 * mirrored >= EQUAL_PERCENT * sampled {
             let why = format!(
@@ -157,8 +160,7 @@ pub(crate) fn check_overlaps(
             return Err(refused(&why).remedied(KEEP_ONE));
         }
     }
-    let (sampled, shared) =
-        (total(&method.copies.all, |it| it.sampled), total(&method.copies.all, |it| it.shared));
+    let (sampled, shared) = (total(&copies.all, |it| it.sampled), total(&copies.all, |it| it.shared));
     match probe.sameness {
         _ if accepts_repeats => Ok(()),
         Sameness::Totals { .. } => Err(refused(

@@ -1,15 +1,17 @@
 //! Y-12: finds the views of a backfill, and what refuses them.
 
 use super::history::guarded_history;
-use super::scene::{Scene, listed};
-use super::writers::Writers;
+use super::rebalance::try_sharding;
 use crate::admission::activity::{ActivityAnswer, Inlets};
 use crate::driver::rebuild::failure::refused as failed;
 use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::{Description, Question, RebuildPort};
 use crate::driver::rebuild::reader::{NOT_DETERMINISTIC, Reader};
 use crate::driver::rebuild::request::Request;
+use crate::driver::rebuild::survey::scene::{Scene, listed};
+use crate::driver::rebuild::survey::writers::Writers;
 use crate::observation::rebuild::{Server, SnapshotRequest, Table};
+use crate::rebuild::chunks::chunk::Chunk;
 use crate::rebuild::chunks::sources;
 use crate::rebuild::method::Method;
 use crate::rebuild::table::query;
@@ -29,13 +31,13 @@ use std::collections::BTreeSet;
 const VIEWS_MAX: usize = 16;
 
 /// The views that write to the target. A view whose way a backfill cannot follow adds a refusal instead.
-pub(super) fn routes(
+pub(in crate::driver::rebuild::survey) fn routes(
     request: &Request,
     inlets: &Inlets,
     activity: &ActivityAnswer,
     refusals: &mut Vec<Finding>,
 ) -> Result<Vec<Route>, Finding> {
-    if !request.variant.runs_views() {
+    if !request.flow.origin.runs_views() {
         return Ok(Vec::new());
     }
     let forwarders = Vec::from_iter(activity.members.iter().flat_map(|it| &it.forwarders));
@@ -99,12 +101,12 @@ pub(super) async fn extend(
     method: &mut Method,
     refusals: &mut Vec<Finding>,
 ) -> Result<Vec<Digest>, Finding> {
-    let (port, request, routes) = (scene.port, scene.request, scene.variant.routes());
+    let (port, request, routes) = (scene.port, scene.request, scene.flow.origin.routes());
     let server = scene.pairs()?[0].server;
     let reader = Reader { port, method, server };
     let own_zone = reader.ask(Question::OwnZone).await.map_err(|it| reader.refused(it))?;
     let mut backfill = Backfill {
-        kept: &request.variant.backfill().cloned().unwrap_or_default(),
+        kept: &request.flow.origin.views().cloned().unwrap_or_default(),
         aggregates: &described.aggregates,
         accepted: &request.accepted,
         lookups,
@@ -128,7 +130,7 @@ pub(super) async fn extend(
     method.warnings.extend(columns.map(|it| format!("the history of these columns is not compared: {it}")));
     let unfired = "views that read the table are not fired, so these may need a backfill next";
     method.warnings.extend(listed(unfired, &scene.inlets.fed_by_end()));
-    method.each().filter_map(|it| it.variant.rebalance()).map(|it| scene.digest_of(it)).collect()
+    method.each().filter_map(|it| it.destination.sharding()).map(|it| scene.digest_of(it)).collect()
 }
 
 /// `structure` describes the view's source, and `forwarded` its Distributed table.
@@ -159,9 +161,7 @@ async fn read_view<'a>(
 }
 
 /// Gives a refusal for each function of a view that does not give a row the same result at any time.
-pub(super) async fn unsteady_functions(
-    reader: &Reader<'_, impl RebuildPort>,
-) -> Result<Vec<Finding>, Finding> {
+async fn unsteady_functions(reader: &Reader<'_, impl RebuildPort>) -> Result<Vec<Finding>, Finding> {
     let mut refusals = Vec::new();
     for (_, feed) in reader.method.feeds() {
         for function in &feed.functions {
@@ -182,15 +182,17 @@ pub(super) async fn unsteady_functions(
 }
 
 /// The tables that any view reads besides its own source, also through a plain view or a Distributed table.
-pub(super) async fn lookups(scene: &Scene<'_, impl RebuildPort>) -> Result<Vec<TableName>, Finding> {
+pub(in crate::driver::rebuild::survey) async fn lookups(
+    scene: &Scene<'_, impl RebuildPort>,
+) -> Result<Vec<TableName>, Finding> {
     let (port, names) = (scene.port, &scene.request.names);
-    let own = sources::request(names, scene.variant.routes());
+    let own = sources::request(names, scene.flow.origin.routes());
     let mut readers = Vec::from_iter(scene.snapshot.among(&own.others).iter().map(|(_, it)| (*it).clone()));
     let mut seen = BTreeSet::from_iter([own.others, vec![own.target]].concat());
-    seen.extend(scene.variant.routes().iter().filter_map(|it| it.through.clone()));
+    seen.extend(scene.flow.origin.routes().iter().filter_map(|it| it.through.clone()));
     let mut found = BTreeSet::new();
     let joined_by = |reader: &Table| {
-        let source = scene.variant.routes().iter().find(|it| it.view == reader.name).map(|it| &it.source);
+        let source = scene.flow.origin.routes().iter().find(|it| it.view == reader.name).map(|it| &it.source);
         query::tables(&reader.create_query).into_iter().filter(move |it| Some(it) != source)
     };
     loop {
@@ -239,7 +241,7 @@ fn everywhere<'a>(route: &Route, pairs: &[Pair<'a>]) -> Result<(&'a str, &'a Tab
     Ok((text, source))
 }
 
-pub(super) fn unusable(view: &TableName, server: &Server, error: QueryError) -> Finding {
+fn unusable(view: &TableName, server: &Server, error: QueryError) -> Finding {
     if error.is_transient() {
         return failed("a query", &server.label, error);
     }
@@ -249,4 +251,22 @@ pub(super) fn unusable(view: &TableName, server: &Server, error: QueryError) -> 
         "it must run over a subquery of its source, so it may use no PREWHERE or virtual column"
     };
     refused(view, format!("its query fails on {} with {error}; {hint}", server.label))
+}
+
+/// Y-12: each view's query must run over a chunk, and give a row the same result at any time.
+pub(in crate::driver::rebuild::survey) async fn refusals_of_views(
+    reader: &Reader<'_, impl RebuildPort>,
+) -> Result<Vec<Finding>, Finding> {
+    let mut refusals = unsteady_functions(reader).await?;
+    for (method, feed) in reader.method.feeds() {
+        let own = Reader { method, ..*reader };
+        let answer = own.ask(Question::Source(Chunk::default())).await;
+        refusals.extend(answer.err().map(|it| unusable(&feed.view, own.server, it)));
+        if method.destination.crosses_shards() {
+            let refuse = |why: &str| refused(&feed.view, format!("its Distributed table {why}"));
+            refusals.extend(try_sharding(&own, refuse).await.err());
+        }
+    }
+    let transient = refusals.iter().find(|it| it.severity != Severity::Block).cloned();
+    transient.map_or(Ok(refusals), Err)
 }

@@ -1,12 +1,15 @@
 //! Y-13: what a survey can tell of the history that a backfill would lose.
 
-use super::scene::Scene;
-use super::writers::Writers;
 use crate::driver::rebuild::pair::Pair;
-use crate::driver::rebuild::port::RebuildPort;
+use crate::driver::rebuild::port::{Question, RebuildPort};
 use crate::driver::rebuild::query_log::SurveyedLogs;
+use crate::driver::rebuild::reader::Reader;
 use crate::driver::rebuild::request::Request;
+use crate::driver::rebuild::survey::scene::Scene;
+use crate::driver::rebuild::survey::writers::Writers;
+use crate::rebuild::chunks::chunk::Ranges;
 use crate::rebuild::chunks::sources;
+use crate::rebuild::comparison::division::Keys;
 use crate::rebuild::method::Method;
 use crate::rebuild::method::history::History;
 use crate::types::code::ErrorCode;
@@ -17,12 +20,12 @@ const KEEP_TOO: &str =
     "To keep the present values of some partitions, list them in spec.backfill.keepPartitions as well.";
 
 pub(super) fn guarded_history<'a>(request: &Request, method: &'a Method) -> Option<&'a History> {
-    method.variant.backfill().filter(|_| request.guards_history()).map(|it| &it.history)
+    method.recomputation().filter(|_| request.guards_history()).map(|it| &it.history)
 }
 
 /// Y-13: finds a loss of history that the comparison of totals could miss. As far as that comparison can still name the partitions
 /// to keep, the loss only holds back the pause.
-pub(super) async fn check(
+pub(in crate::driver::rebuild::survey) async fn check_history(
     scene: &Scene<'_, impl RebuildPort>,
     logs: &mut SurveyedLogs,
     writers: &Writers<'_>,
@@ -35,7 +38,7 @@ pub(super) async fn check(
     if history.uncompared.is_empty() || (history.has_sum && !history.kept.is_empty()) {
         return Ok(direct_insert);
     }
-    let ask = sources::request(&request.names, scene.variant.routes());
+    let ask = sources::request(&request.names, scene.flow.origin.routes());
     let replaces_rows =
         |pair: &Pair<'_>| pair.tables.old.parts.list.iter().any(|it| !history.kept.contains(&it.partition));
     let copiers = Pair::first_of_groups(&scene.pairs()?);
@@ -69,4 +72,18 @@ pub(super) async fn check(
         }
     }
     Ok(direct_insert)
+}
+
+/// Y-13: the keys and totals of the target must be comparable with those of the candidate.
+pub(super) async fn try_comparison(reader: &Reader<'_, impl RebuildPort>) -> Result<(), Finding> {
+    let question =
+        Question::Lost { ranges: Ranges::new(), keys: Keys::OfNewRows, now_seconds: 0, across: None };
+    let Err(error) = reader.ask(question).await else { return Ok(()) };
+    if error.is_transient() {
+        return Err(reader.refused(error));
+    }
+    let message = format!(
+        "backfill: the candidate cannot be compared with the target ({error}); keep the types of its keys and totals, or add LostHistory to spec.accept"
+    );
+    Err(Rule::Y13.blocks(ErrorCode::RowCountMismatch, message))
 }

@@ -1,23 +1,30 @@
 //! Y-21: reads which shard each plain copy belongs to, what the copies share, and what refuses their union.
 
-use super::scene::Scene;
+use crate::admission::inventory;
+use crate::driver::examination::admission_ask;
+use crate::driver::ports::Catalog;
 use crate::driver::rebuild::copier::copies;
 use crate::driver::rebuild::failure::refused;
 use crate::driver::rebuild::port::{Question, RebuildPort};
 use crate::driver::rebuild::reader::Reader;
+use crate::driver::rebuild::survey::scene::Scene;
 use crate::driver::rebuild::view::View;
-use crate::observation::rebuild::SnapshotRequest;
+use crate::observation::rebuild::{SnapshotRequest, TableSnapshot};
 use crate::rebuild::method::Method;
+use crate::rebuild::method::copies::Copies;
+use crate::rebuild::method::input::Input;
 use crate::rebuild::risk::Risk;
 use crate::rebuild::space::storage::Storage;
 use crate::rebuild::table::side::Family;
-use crate::rebuild::variants::replicate::definition::check_candidate;
+use crate::rebuild::variants::replicate::definition::{self, check_candidate};
 use crate::rebuild::variants::replicate::deleted;
-use crate::rebuild::variants::replicate::obstacles::check_not_replaced;
+use crate::rebuild::variants::replicate::obstacles::{
+    check_database, check_keeper_paths, check_not_refreshable, check_not_replaced,
+};
 use crate::rebuild::variants::replicate::readers::{Surroundings, logged_warning, tables_around};
 use crate::rebuild::variants::replicate::shared::{self, Overlap, Probe};
 use crate::types::finding::Finding;
-use crate::types::identity::ServerUuid;
+use crate::types::identity::{Names, ServerUuid};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A sample holds for this many times as long as it took, so that sampling is a small part of the work on any table.
@@ -45,7 +52,7 @@ pub(super) async fn extend(
 
 /// What one survey of a union leaves to the next.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Union {
+pub(in crate::driver::rebuild::survey) struct CopyChecks {
     /// It has the servers whose shard had rows on several copies when the sample was taken.
     overlaps: BTreeMap<ServerUuid, Overlap>,
     valid_until_ms: u64,
@@ -53,18 +60,23 @@ pub(super) struct Union {
     logged_readers: Option<BTreeSet<String>>,
 }
 
-impl Union {
+impl CopyChecks {
     /// Fails if the union would give wrong rows or wrong results. It gives the view the rows of each copy in any case.
-    pub(super) async fn check(
+    pub(in crate::driver::rebuild::survey) async fn check(
         &mut self,
         scene: &Scene<'_, impl RebuildPort>,
         method: &Method,
         view: &mut View,
     ) -> Result<(), Finding> {
-        let probe = Probe::of(method, &scene.snapshot);
-        let mut checked = shared::check_order(method).and(check_surroundings(scene, method).await);
+        let copies = match &method.input {
+            Input::Copies(copies) => copies,
+            Input::Target | Input::Kept(_) | Input::View(_) => return Ok(()),
+        };
+        let probe = Probe::of(method, copies, &scene.snapshot);
+        let mut checked =
+            shared::check_order(method, copies).and(check_surroundings(scene, method, copies).await);
         if checked.is_ok() {
-            checked = self.sample(scene, method, &probe).await;
+            checked = self.sample(scene, method, copies, &probe).await;
         }
         let lines = scene.pairs()?.into_iter().map(|it| {
             shared::line(&it.server.label, it.tables.old.parts.rows(), self.overlaps.get(&it.server.uuid))
@@ -85,10 +97,10 @@ impl Union {
         if method.mapping.old.family == Family::Replacing {
             view.warnings.push(deleted::WARNING.to_owned());
             if !accepts_repeats {
-                self.check_deletes(scene, method).await?;
+                self.check_deletes(scene, method, copies).await?;
             }
         }
-        shared::check_overlaps(method, &probe, &self.overlaps, accepts_repeats)
+        shared::check_overlaps(method, copies, &probe, &self.overlaps, accepts_repeats)
     }
 
     /// Fails if a copy has had a DELETE, and shares keys with another that may still have the deleted rows.
@@ -96,11 +108,12 @@ impl Union {
         &self,
         scene: &Scene<'_, impl RebuildPort>,
         method: &Method,
+        copies: &Copies,
     ) -> Result<(), Finding> {
         for pair in scene.pairs()? {
             let (server, copy) = (pair.server, pair.tables.old);
             let shares_keys = |(other, overlap): (&ServerUuid, &Overlap)| {
-                overlap.shared > 0 && method.copies.are_in_one_shard(&server.uuid, other)
+                overlap.shared > 0 && copies.are_in_one_shard(&server.uuid, other)
             };
             if self.overlaps.iter().any(shares_keys) {
                 let finished = scene.port.finished_mutations(&server.uuid, &copy.name).await?;
@@ -114,9 +127,10 @@ impl Union {
         &mut self,
         scene: &Scene<'_, impl RebuildPort>,
         method: &Method,
+        copies: &Copies,
         probe: &Probe,
     ) -> Result<(), Finding> {
-        let (port, rivals) = (scene.port, method.copies.rivals());
+        let (port, rivals) = (scene.port, copies.rivals());
         let begun_ms = port.now().boot_ms;
         if self.overlaps.keys().eq(rivals.iter().copied()) && begun_ms < self.valid_until_ms {
             return Ok(());
@@ -141,15 +155,39 @@ impl Union {
     }
 }
 
-async fn check_surroundings(scene: &Scene<'_, impl RebuildPort>, method: &Method) -> Result<(), Finding> {
+async fn check_surroundings(
+    scene: &Scene<'_, impl RebuildPort>,
+    method: &Method,
+    copies: &Copies,
+) -> Result<(), Finding> {
     let (port, names, target) = (scene.port, &scene.request.names, &method.mapping.old.name);
     let others = tables_around(target, &scene.inlets, &scene.activity);
     let surroundings = Surroundings {
         target,
-        copies: &method.copies,
+        copies,
         inlets: &scene.inlets,
         snapshot: &port.snapshot(&SnapshotRequest::without_parts(names, others)).await.whole()?,
         configurations: &port.configurations().await?,
     };
     surroundings.objection().map_or(Ok(()), Err)
+}
+
+/// Y-21: fails unless every server has the same plain table, or each shard has it replicated already.
+pub(in crate::driver::rebuild) async fn check_copies(
+    port: &impl RebuildPort,
+    names: &Names,
+    snapshot: &TableSnapshot,
+) -> Result<(), Finding> {
+    let target = SnapshotRequest::of(names).target;
+    let tables = snapshot.among(std::slice::from_ref(&target));
+    tables.iter().try_for_each(|(_, it)| check_not_refreshable(it))?;
+    // `check_request` says which table to name instead of a view or a Distributed table.
+    if tables.iter().any(|(_, it)| it.name_instead(&names.cluster).is_some()) {
+        return Ok(());
+    }
+    let answer = port.catalog().members(&admission_ask(names)).await;
+    let members = inventory(&names.cluster, true, &answer)?;
+    check_database(&names.database, &members, &answer)?;
+    check_keeper_paths(&tables, &Copies::of(&members, |_| 0))?;
+    definition::check_copies(&target, snapshot)
 }

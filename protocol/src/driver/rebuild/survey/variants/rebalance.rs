@@ -1,19 +1,22 @@
 //! Y-14: reads where the rows of a rebalance belong, and what refuses it.
 
 use super::neighbours;
-use super::scene::Scene;
+use crate::driver::rebuild::failure;
 use crate::driver::rebuild::pair::Pair;
-use crate::driver::rebuild::port::{Description, RebuildPort};
+use crate::driver::rebuild::port::{Description, Question, RebuildPort};
+use crate::driver::rebuild::reader::{NOT_DETERMINISTIC, Reader};
+use crate::driver::rebuild::survey::scene::Scene;
 use crate::rebuild::method::Method;
 use crate::rebuild::risk::Risk;
 use crate::rebuild::space::storage::Storage;
 use crate::rebuild::variants::rebalance::refused;
-use crate::record::rebuild::Rebalancing;
+use crate::record::rebuild::StoredSharding;
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
 use crate::types::rule::Rule;
+use crate::types::server_error::QueryError;
 use std::collections::BTreeMap;
 
 const MIXED_READS: &str = "the shards switch at different moments, and a Distributed query in between counts moved rows twice or not at all";
@@ -25,7 +28,7 @@ pub(super) async fn extend(
     described: &mut Description,
     storage: &mut BTreeMap<ServerUuid, Storage>,
     method: &mut Method,
-) -> Result<Rebalancing, Finding> {
+) -> Result<StoredSharding, Finding> {
     let request = scene.request;
     let copiers = Pair::first_of_groups(&scene.pairs()?);
     request.check_access("rebalance.distributed", distributed)?;
@@ -44,5 +47,21 @@ pub(super) async fn extend(
     sharding.extend(method, request.accepted.contains(&Risk::Deduplication));
     method.warnings.push(MIXED_READS.to_owned());
     method.warnings.extend(warnings);
-    Ok(Rebalancing { design, unswitched_ms: 0, switched_ms: None })
+    Ok(StoredSharding { design, unswitched_ms: 0, switched_ms: None })
+}
+
+/// Y-14: the sharding key must be deterministic, and the `rebuildUser` must reach the other shards.
+pub(super) async fn try_sharding(
+    reader: &Reader<'_, impl RebuildPort>,
+    refuse: impl Fn(&str) -> Finding,
+) -> Result<(), Finding> {
+    let why = "has a sharding key that is neither deterministic nor rand(); choose another key";
+    let unusable = |error: QueryError| match error {
+        NOT_DETERMINISTIC => refuse(why),
+        _ => failure::refused("a query over all shards", &reader.server.label, error),
+    };
+    if let Some(key) = reader.method.destination.sharding().and_then(|it| it.key.as_ref()) {
+        reader.try_expression(key).await.map_err(unusable)?;
+    }
+    reader.ask(Question::Shards).await.map(drop).map_err(unusable)
 }

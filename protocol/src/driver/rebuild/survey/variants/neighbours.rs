@@ -1,8 +1,8 @@
 //! Y-14: the tables that must follow a rebalanced one, and whether they can.
 
-use super::scene::{Scene, listed};
 use crate::admission::activity::Inlets;
 use crate::driver::rebuild::port::RebuildPort;
+use crate::driver::rebuild::survey::scene::{Scene, listed};
 use crate::observation::rebuild::{Both, SnapshotRequest, Table};
 use crate::rebuild::method::sharding::{Neighbours, Sharding};
 use crate::rebuild::method::{Method, Terms};
