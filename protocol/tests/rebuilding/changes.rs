@@ -71,7 +71,7 @@ pub fn delete_from_the_source(task: Task, stage: Stage) -> BTreeSet<&'static str
     let id = run.ports.with(|_, servers| {
         let (in_the_target, source) = (servers.tables.ids(OLD), servers.tables.on(SOURCE, 0));
         let id = source.committed.ids(None).into_iter().find(|id| in_the_target.contains(id)).unwrap();
-        source.delete(format!("id = {id}"), [id].into());
+        source.delete(&format!("id = {id}"), [id].into());
         id
     });
     run.oracle.deleted.insert(id);
@@ -90,7 +90,7 @@ pub fn keep_mutating(times: usize, is_manual: bool) -> Option<Ending> {
         // One pass can catch up and begin the pause.
         reach(&mut run, &[Stage::Proved, Stage::Paused]);
         run.ports.with(|_, servers| {
-            servers.tables.on(OLD, 0).delete("id IN (SELECT 0 WHERE 0)".into(), [].into());
+            servers.tables.on(OLD, 0).delete("id IN (SELECT 0 WHERE 0)", [].into());
         });
         run.restart_the_operator();
         reach(&mut run, &[Stage::Copying]);

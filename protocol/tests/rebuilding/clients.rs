@@ -1,12 +1,12 @@
 //! The inserts of clients, on their way through the view and the queues of the Distributed table.
 
-use super::table::{ATTACHED, Tables, partition_of};
+use super::table::{ATTACHED, Tables};
 use super::task::{FEEDER, SOURCE, Task, shard_of_server};
 use crate::support::build::{OLD, TARGET};
 use crate::support::world::Inner;
 use publication_protocol::sql::marks::Mark;
 use publication_protocol::types::server_error::{ALL_CONNECTION_TRIES_FAILED, TOO_MANY_PARTS};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Most queued rows wait this long, unless their queue is flushed.
 const BACKOFF_MS: u64 = 30_000;
@@ -48,6 +48,10 @@ pub struct Clients {
     /// Either the source or the view has written these rows, and their inserts still run or have failed.
     pub half_written: BTreeSet<u64>,
     pub was_refused: bool,
+    /// The server that each client has asked, and the table that was the target there.
+    pub addressed: BTreeMap<u64, (usize, u64)>,
+    /// This server has no clients before this time.
+    pub idle: Option<(usize, u64)>,
     task: Task,
     /// The last id before the view of a backfill was created, or the shard of a rebalance was added.
     last_early_id: u64,
@@ -72,6 +76,8 @@ impl Clients {
     pub fn destination(&self, id: u64) -> Option<usize> {
         if self.passes_no_view(id) {
             None
+        } else if self.task.is_union() {
+            Some(shard_of_server(self.addressed[&id].0))
         } else if id > self.last_early_id {
             self.task.keeps(id).then(|| self.task.shard_of_row(id))
         } else {
@@ -85,7 +91,11 @@ impl Clients {
     }
 
     pub fn begin(&mut self, world: &Inner, tables: &Tables, at: usize, into: &'static str) {
+        if self.idle.is_some_and(|(server, until_ms)| server == at && world.now.boot_ms < until_ms) {
+            return;
+        }
         self.ids += 1;
+        self.addressed.insert(self.ids, (at, world.members[at].tables[TARGET]));
         if self.passes_no_view(self.ids) && world.members[at].tables[TARGET] != OLD {
             return;
         }
@@ -129,12 +139,14 @@ impl Clients {
     fn write(&mut self, tables: &mut Tables, insert: &mut Insert, now_ms: u64) {
         let Insert { id, at, .. } = *insert;
         match (insert.writes[0], insert.block.take()) {
-            (Write::Table(number), None) => {
-                insert.block = Some(tables.on(number, at).allocate(partition_of(number, id)));
-                return;
-            }
-            (Write::Table(number), Some(block)) => {
-                tables.on(number, at).commit(at, (partition_of(number, id), block), &[id], true);
+            (Write::Table(number), block) => {
+                let (table, partition) = (tables.on(number, at), self.task.partition_of(number, id));
+                if block.is_none() && !table.is_plain {
+                    insert.block = Some(table.allocate(partition));
+                    return;
+                }
+                let block = block.unwrap_or_else(|| table.allocate(partition));
+                table.commit(at, (partition, block), &[id], true);
             }
             (Write::Queue, _) => {
                 let due_ms = if id.is_multiple_of(5) { now_ms } else { now_ms + BACKOFF_MS };
@@ -160,7 +172,7 @@ impl Clients {
             if tables.replica(number, to).has(Mark::Pause) {
                 return Err(TOO_MANY_PARTS);
             }
-            let (table, partition) = (tables.on(number, to), partition_of(number, id));
+            let (table, partition) = (tables.on(number, to), self.task.partition_of(number, id));
             let block = table.allocate(partition);
             table.commit(to, (partition, block), &[id], false);
             self.queued.remove(index);
@@ -171,7 +183,7 @@ impl Clients {
     pub fn crash(&mut self, tables: &mut Tables, at: usize) {
         for insert in self.inserts.extract_if(.., |insert| insert.at == at) {
             if let (Write::Table(number), Some(block)) = (insert.writes[0], insert.block) {
-                tables.on(number, at).uncommitted.remove(&(partition_of(number, insert.id), block));
+                tables.on(number, at).uncommitted.remove(&(self.task.partition_of(number, insert.id), block));
             }
         }
     }

@@ -1,8 +1,10 @@
-//! Y: a rebuild, a backfill or a rebalance and its publication, over replicated tables that take inserts. `SEEDS` sets the size, as in `simulation.rs`.
+//! Simulates a rebuild, a backfill, a rebalance or a union, and its publication, over tables that take inserts.
+//! `SEEDS` sets the size, as in `simulation.rs`.
 #![allow(clippy::unwrap_used, clippy::panic)]
 
 mod changes;
 mod clients;
+mod copies;
 mod operator;
 mod oracle;
 mod port;
@@ -11,6 +13,7 @@ mod run;
 mod servers;
 mod table;
 mod task;
+mod unions;
 mod workload;
 
 use crate::support::proof::number;
@@ -47,6 +50,18 @@ fn seeded_rebalances_put_each_row_on_its_shard() {
     run::play(Task::Rebalance, fewer_seeds());
 }
 
+// proves: Y-15, Y-21
+#[test]
+fn seeded_unions_give_every_replica_each_row_of_every_copy_once() {
+    run::play(Task::Union, fewer_seeds());
+}
+
+// proves: Y-15, Y-21
+#[test]
+fn seeded_unions_keep_each_row_on_its_shard() {
+    run::play(Task::ShardedUnion, fewer_seeds());
+}
+
 // proves: Y-17
 #[test]
 fn seeded_rebuilds_with_held_writers_refuse_no_insert() {
@@ -57,14 +72,50 @@ fn seeded_rebuilds_with_held_writers_refuse_no_insert() {
 #[test]
 fn backfills_and_rebalances_survive_a_crash() {
     for task in [Task::Backfill, Task::ForwardedBackfill, Task::Rebalance] {
-        run::crash_at_each_step(task, if number("SEEDS").is_some() { 50 } else { 3_000 });
+        run::crash_at_each_step(task, 0, if number("SEEDS").is_some() { 50 } else { 3_000 });
     }
 }
 
 // proves: Y-2, Y-7
 #[test]
 fn a_rebuild_survives_a_crash_at_each_step() {
-    run::crash_at_each_step(Task::Rebuild, if number("SEEDS").is_some() { 1 } else { 200 });
+    run::crash_at_each_step(Task::Rebuild, 0, if number("SEEDS").is_some() { 1 } else { 200 });
+}
+
+// proves: Y-7, Y-21
+#[test]
+fn a_union_survives_a_crash_at_each_step() {
+    let every = number("SEEDS").map_or(200, |seeds| if seeds < 20_000 { 4 } else { 1 });
+    run::crash_at_each_step(Task::Union, unions::short_seed(), every);
+}
+
+// proves: Y-21
+#[test]
+fn a_union_refuses_copies_that_share_rows() {
+    assert!(unions::restore_a_backup(None).contains("switched"));
+}
+
+// proves: Y-21
+#[test]
+fn a_copy_that_gets_its_first_rows_in_the_pause_is_compared_with_the_others() {
+    let met = unions::restore_a_backup(Some(Stage::Paused));
+    assert!(met.contains("backed out") && met.contains("switched"), "{met:?}");
+}
+
+// proves: Y-3, Y-8, Y-21
+#[test]
+fn a_union_follows_and_audits_a_copy_that_does_not_own_the_candidate() {
+    let met = unions::delete_a_row(Stage::Paused);
+    assert!(met.contains("copied again") && met.contains("switched"), "{met:?}");
+    assert!(unions::delete_a_row(Stage::Lifting).contains("failed audit"));
+}
+
+// proves: Y-3, Y-7, Y-21
+#[test]
+fn a_failed_union_leaves_each_copy_its_rows_and_settings() {
+    for stage in [Stage::Copying, Stage::Paused] {
+        assert!(unions::add_an_index(stage).contains("failed"), "{stage:?}");
+    }
 }
 
 // proves: Y-7

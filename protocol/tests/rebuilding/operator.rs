@@ -13,6 +13,7 @@ use publication_protocol::driver::rebuild::{Memory, Readiness, Report, Request, 
 use publication_protocol::driver::{End, ObjectState, Report as Published, Tracker, publisher};
 use publication_protocol::rebuild::risk::Risk;
 use publication_protocol::record::rebuild::rebuild_key;
+use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::rule::Rule;
 use std::collections::BTreeSet;
 use std::pin::Pin;
@@ -71,6 +72,18 @@ impl Objects {
     pub fn asks_for_lost_history(&self) -> bool {
         matches!(&self.said, Some(Report::Again(_, Some(why))) if why.is_about(Rule::Y13))
             && !self.accepted.contains(&Risk::LostHistory)
+    }
+
+    pub fn refuses_shared_rows(&self) -> bool {
+        self.says_of_a_union(ErrorCode::RowCountMismatch)
+    }
+
+    pub fn waits_for_a_further_copy(&self) -> bool {
+        self.says_of_a_union(ErrorCode::CandidateNotConverged)
+    }
+
+    fn says_of_a_union(&self, code: ErrorCode) -> bool {
+        matches!(&self.said, Some(Report::Again(_, Some(why))) if why.is_about(Rule::Y21) && why.code == code)
     }
 
     pub fn accept(&mut self, risk: Risk) {

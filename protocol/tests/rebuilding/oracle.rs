@@ -16,7 +16,7 @@ pub struct Oracle {
 }
 
 impl Oracle {
-    /// This replica has each acknowledged row of its shard once, and no other.
+    /// This replica has each acknowledged row of its shard once, and no other. A plain copy has those that were inserted into it.
     pub fn check_rows(
         &self,
         servers: &Servers,
@@ -26,6 +26,11 @@ impl Oracle {
     ) -> Result<(), String> {
         let (task, clients) = (self.task, &servers.clients);
         let belongs_here = |id: u64| {
+            if task.is_union() {
+                let (server, into) = clients.addressed[&id];
+                let is_of_shard = shard_of_server(server) == shard_of_server(at);
+                return if table == OLD { (server, into) == (at, OLD) } else { is_of_shard };
+            }
             let shard = if table == OLD { clients.destination(id) } else { Some(task.shard_of_row(id)) };
             task.keeps(id) && shard == Some(shard_of_server(at))
         };

@@ -1,5 +1,6 @@
 //! The ports of a rebuild and of its publication. Each call gives way, so a pass can be interleaved or dropped there.
 
+use super::copies::{adapt_members, adapt_preflight, adapt_table};
 use super::queries::Queries;
 use super::servers::{Servers, number_of};
 use super::table::{Replica, hash};
@@ -201,11 +202,12 @@ impl Environment for Ports {
 
 impl Catalog for Ports {
     async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
-        self.worker.members(ask).await
+        adapt_members(self.task, self.worker.members(ask).await)
     }
 
     async fn preflight(&self, ask: &PreflightAsk) -> PreflightAnswer {
-        self.worker.preflight(ask).await
+        let answer = self.worker.preflight(ask).await;
+        self.with(|world, _| adapt_preflight(self.task, world, answer))
     }
 
     async fn activity(&self) -> ActivityAnswer {
@@ -247,7 +249,10 @@ impl Catalog for Ports {
                     let with_parts = ask.parts_of.contains(name) || is_source(name);
                     let replica = servers.tables.replica(number, at);
                     let mut table = shown((name, number), shard_of_server(at), ttl, replica, with_parts);
-                    table.create_query += servers.tables.comment(number, at);
+                    let stored = servers.tables.get(number, at);
+                    let elements = format!("UInt64{}", stored.index);
+                    table.create_query = table.create_query.replace("UInt64", &elements) + stored.comment;
+                    adapt_table(self.task, number, at, &mut table);
                     table
                 });
             let tables =
@@ -273,6 +278,7 @@ impl Catalog for Ports {
             let sync = |world: &mut Inner, servers: &mut Servers, at: usize| {
                 let number = world.members[at].tables.get(&ask.table.table);
                 number.map_or(LocalOutcome::Failed(60), |number| {
+                    assert!(!self.task.is_plain(*number), "a plain table has no replica to sync");
                     servers.tables.replica_mut(*number, at).sync();
                     LocalOutcome::Done
                 })
@@ -297,11 +303,14 @@ impl RebuildPort for Ports {
     }
 
     async fn configurations(&self) -> Result<BTreeMap<ServerUuid, Configuration>, Finding> {
-        unreachable!("no simulated rebuild has `replicate`")
+        let (all, failures) = self.on_each(|_, _, at| (uuid(at), Configuration::default())).await;
+        failures
+            .first()
+            .map_or(Ok(all.into_iter().collect()), |(label, failure)| Err(read_failure(label, *failure)))
     }
 
     async fn readers_of_all_replicas(&self, _: &Names, _: u64) -> Result<BTreeSet<String>, Finding> {
-        unreachable!("no simulated rebuild has `replicate`")
+        Ok(BTreeSet::new())
     }
 
     async fn has_table_setting(&self, _: &str) -> bool {

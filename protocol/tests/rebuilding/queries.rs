@@ -1,6 +1,7 @@
 //! What one server answers to the queries of a rebuild. An error is the server's code.
 
 use super::clients::running_replica;
+use super::copies::{Sample, samples};
 use super::servers::{in_its_source, number_of};
 use super::table::{Part, Replica, Tables, covers, hash, partition_of};
 use super::task::{TWO_SHARDS, Task, shard_of_server};
@@ -72,6 +73,13 @@ impl Queries<'_> {
                 return Err(QUERY_CACHE_USED_WITH_NONDETERMINISTIC_FUNCTIONS);
             }
             Question::Shards => self.one_of_each_shard().map(|_| Vec::new())?,
+            Question::Shared(_) => {
+                let kinds = |it: Sample| {
+                    let tally = |kind: &str, rows| Tally { partition: kind.into(), rows, hash: it.shard_num };
+                    [tally("mirrored", it.mirrored), tally("own", it.own)]
+                };
+                samples(self)?.into_iter().flat_map(kinds).collect()
+            }
             Question::OwnZone => vec![Tally { partition: "UTC".into(), ..Tally::default() }],
             Question::Trial(_)
             | Question::Call(_)

@@ -5,8 +5,8 @@ use super::operator::{Abandoning, Objects, Operator, key};
 use super::oracle::{Oracle, check_history, check_the_alarm};
 use super::port::Ports;
 use super::servers::Servers;
-use super::table::{PARTITIONS, Tables};
-use super::task::{DISTRIBUTED, FEEDER, SOURCE, TWO_SHARDS, Task};
+use super::table::{PARTITIONS, REPLICAS, Tables, hash};
+use super::task::{DISTRIBUTED, FEEDER, SOURCE, Task};
 use crate::support::build::{NEW, OLD, TARGET};
 use crate::support::ports::Worker;
 use crate::support::proof::on_every_core;
@@ -60,26 +60,37 @@ pub struct Run {
     pub oracle: Oracle,
     /// A DELETE or an ALTER has reached the old table after the proof, which no pause prevents.
     pub changed_late: bool,
+    /// Somebody has changed the definition of the target, so the rebuild has to fail.
+    pub was_redefined: bool,
     /// The command, while it runs.
     abandoning: Option<Abandoning>,
     was_abandoned: bool,
 }
 
 impl Run {
+    /// In two of seven unions, one copy is empty at first.
     pub fn new(task: Task, seed: u64) -> Self {
+        let is_late = task.is_union() && matches!(seed % 7, 1 | 2);
+        let idle = is_late.then(|| (seed as usize % 7 % REPLICAS, 4_000 + hash(&seed) % 4_000));
+        Self::with_an_idle_server(task, seed, idle)
+    }
+
+    /// That server has no clients before that time.
+    pub fn with_an_idle_server(task: Task, seed: u64, idle: Option<(usize, u64)>) -> Self {
         let (world, mut rng, mut servers) =
             (World::new(task.servers() as u32, true), ChaCha8Rng::seed_from_u64(seed), Servers::new(task));
         let own = BTreeMap::from_iter(rng.random_ratio(1, 2).then(|| (Mark::Pause, "500".to_owned())));
         for replica in servers.tables.replicas() {
             replica.settings.clone_from(&own);
         }
+        servers.clients.idle = idle;
         let (worker, servers) = (Worker::simulated(&world, 0), Arc::new(Mutex::new(servers)));
         let mut run = Self {
             ports: Ports {
                 worker,
                 task,
                 servers,
-                retyped: rng.random_ratio(1, 4) && !task.is_backfill(),
+                retyped: rng.random_ratio(1, 4) && !task.is_backfill() && !task.is_union(),
                 expiring: false,
             },
             objects: Objects::new(
@@ -92,12 +103,13 @@ impl Run {
             own,
             oracle: Oracle { task, ..Oracle::default() },
             changed_late: false,
+            was_redefined: false,
             abandoning: None,
             was_abandoned: false,
         };
         run.ports.with(|world, _| {
             world.others = [key(), turn_key()].map(|key| (key, Vec::new())).into();
-            world.shards = task.is_sharded().then_some(TWO_SHARDS);
+            world.shards = task.shards();
             world.execution = Execution::Manual;
             world.members.iter_mut().for_each(|member| _ = member.tables.insert(FEEDER.into(), SOURCE));
         });
@@ -138,7 +150,7 @@ impl Run {
         let (at, number) =
             (rng.random_range(0..task.servers()), if rng.random_ratio(1, 2) { OLD } else { NEW });
         let into = match (task, number) {
-            (Task::Rebuild | Task::HeldRebuild, OLD) => TARGET,
+            (Task::Rebuild | Task::HeldRebuild | Task::Union | Task::ShardedUnion, OLD) => TARGET,
             (Task::Rebalance, OLD) => DISTRIBUTED,
             _ => FEEDER,
         };
@@ -217,7 +229,7 @@ impl Run {
             if is_drop {
                 return Some(table.drop_part(id));
             }
-            table.delete(format!("id = {id}"), [id].into());
+            table.delete(&format!("id = {id}"), [id].into());
             Some(vec![id])
         });
         self.changed_late |= is_late && ids.is_some() && !task.is_backfill();
@@ -241,6 +253,7 @@ impl Run {
                 servers.reached.insert("lost history");
                 self.objects.accept(Risk::LostHistory);
             }
+            servers.reached.extend(self.objects.waits_for_a_further_copy().then_some("further copy"));
             if !is_recorded && servers.tables.replicas().any(|replica| replica.has(Mark::Pause)) {
                 return Err("a table is paused, and the record does not say so".to_owned());
             }
@@ -286,6 +299,7 @@ impl Run {
             {
                 ("cancelled", OLD)
             }
+            Some(Some(Ending::Failed { .. })) if self.was_redefined => ("failed", OLD),
             other => return Err(format!("it has ended as {other:?}")),
         };
         let (task, has_failed_audit) = (self.ports.task, ending == "failed audit");
@@ -302,6 +316,11 @@ impl Run {
                 self.oracle
                     .check_rows(servers, table, at, has_failed_audit && self.changed_late)
                     .map_err(|why| format!("{ending}, and {why}"))?;
+                if task.is_union() && table == NEW {
+                    while servers.tables.replica_mut(OLD, at).work() {}
+                    let checked = self.oracle.check_rows(servers, OLD, at, false);
+                    checked.map_err(|why| format!("{ending}, and in its retained copy {why}"))?;
+                }
                 if has_failed_audit
                     && servers.tables.replica_mut(OLD, at).settings.remove(&Mark::Numbering).is_none()
                 {
@@ -347,6 +366,7 @@ fn reachable(task: Task) -> BTreeSet<&'static str> {
         Task::Backfill => &["lost history", "kept history"],
         Task::ForwardedBackfill => &["lost history", "kept history", "flushed"],
         Task::Rebalance => &["failed audit", "flushed"],
+        Task::Union | Task::ShardedUnion => &["failed audit", "further copy"],
     };
     common.iter().chain(own).copied().chain((task != Task::HeldRebuild).then_some("refused insert")).collect()
 }
@@ -370,11 +390,11 @@ pub fn play(task: Task, seeds: u64) {
 }
 
 /// Kills the operator once in a run without other faults, at each of its steps that `every` divides.
-pub fn crash_at_each_step(task: Task, every: usize) {
-    let mut whole = Run::new(task, 0);
+pub fn crash_at_each_step(task: Task, seed: u64, every: usize) {
+    let mut whole = Run::new(task, seed);
     let steps = (0..STEPS).find(|_| whole.step().unwrap()).unwrap();
     on_every_core(steps.div_ceil(every) as u64, |point| {
-        let (mut run, step) = (Run::new(task, 0), point as usize * every);
+        let (mut run, step) = (Run::new(task, seed), point as usize * every);
         (0..step).for_each(|_| _ = run.step().unwrap());
         run.restart_the_operator();
         let reached = run.calm().unwrap_or_else(|why| panic!("{task:?}, killed at step {step}: {why}"));

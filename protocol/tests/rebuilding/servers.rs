@@ -1,7 +1,7 @@
 //! What the statements of a rebuild do on the servers. The world knows which table has which name.
 
 use super::clients::{Clients, running_replica};
-use super::table::{Tables, covers, hash, partition_of};
+use super::table::{Tables, covers, hash};
 use super::task::{Task, shard_of_server};
 use super::workload::Admission;
 use crate::support::build::OLD;
@@ -102,7 +102,7 @@ impl Servers {
                 self.has_stray_mutation |= number == OLD && !in_time(until_seconds);
                 let table = self.tables.on(number, at);
                 let ids = table.committed.deleted_by(deletion).into_iter().filter(|_| in_time(until_seconds));
-                table.delete("0".to_owned(), ids.collect());
+                table.delete("0", ids.collect());
                 self.reached.insert(if deletion.condition.is_some() {
                     "repeated delete"
                 } else {
@@ -138,7 +138,10 @@ impl Servers {
                 shard => running_replica(world, shard, hash(&ids)).ok_or(ALL_CONNECTION_TRIES_FAILED)?,
             };
             let table = candidate_on(to)?;
-            parts.entry(Place { partition: partition_of(table, id), at: to, table }).or_default().push(id);
+            parts
+                .entry(Place { partition: self.task.partition_of(table, id), at: to, table })
+                .or_default()
+                .push(id);
         }
         if self
             .tables

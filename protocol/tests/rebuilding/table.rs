@@ -1,4 +1,5 @@
 //! ReplicatedMergeTree tables: block numbers in Keeper, and replicas that follow a log at their own pace.
+//! A plain MergeTree table is one of which a single replica is used.
 
 use super::task::{SOURCE, Task, shard_of_server};
 use crate::support::build::{NEW, OLD};
@@ -52,7 +53,7 @@ enum Entry {
         numbered: bool,
     },
     Delete {
-        condition: String,
+        listed: Mutation,
         versions: [u64; PARTITIONS],
         ids: BTreeSet<u64>,
     },
@@ -155,13 +156,8 @@ impl Replica {
                 merged.rows.reverse();
                 self.parts.push(merged);
             }
-            Entry::Delete { condition, versions, ids } => {
-                let blocks = (0..PARTITIONS).map(|at| (at.to_string(), versions[at])).collect();
-                self.finished.push(Mutation {
-                    command: format!("DELETE WHERE {condition}"),
-                    blocks,
-                    ..Mutation::default()
-                });
+            Entry::Delete { listed, versions, ids } => {
+                self.finished.push(listed);
                 for part in self.parts.iter_mut().filter(|it| it.blocks.1 < versions[it.partition]) {
                     part.mutation = versions[part.partition];
                     part.rows.retain(|row| !ids.contains(&row.0));
@@ -185,6 +181,10 @@ pub struct Table {
     pub uncommitted: BTreeSet<(usize, u64)>,
     /// The end of its CREATE statement.
     pub comment: &'static str,
+    /// What follows its columns.
+    pub index: &'static str,
+    /// All its partitions draw their block numbers from one counter, and an insert draws only as it commits.
+    pub is_plain: bool,
     next_block: [u64; PARTITIONS],
 }
 
@@ -195,6 +195,10 @@ impl Table {
     }
 
     fn draw(&mut self, partition: usize) -> u64 {
+        if self.is_plain {
+            self.next_block[0] += 1;
+            return self.next_block[0];
+        }
         self.next_block[partition] += 1;
         self.next_block[partition] - 1
     }
@@ -234,38 +238,57 @@ impl Table {
         let part =
             self.committed.parts.iter().find(|it| it.rows.iter().any(|row| row.0 == id)).unwrap().clone();
         self.log(&Entry::Drop(part.clone()));
+        if self.is_plain {
+            // It has no queue in which the statement could wait.
+            self.replicas.iter_mut().for_each(|replica| while replica.work() {});
+        }
         part.rows.iter().map(|row| row.0).collect()
     }
 
-    pub fn delete(&mut self, condition: String, ids: BTreeSet<u64>) {
-        let versions = std::array::from_fn(|partition| self.draw(partition));
-        self.log(&Entry::Delete { condition, versions, ids });
+    pub fn delete(&mut self, condition: &str, ids: BTreeSet<u64>) {
+        let (versions, blocks) = if self.is_plain {
+            let version = self.draw(0);
+            ([version; PARTITIONS], [(String::new(), version)].into())
+        } else {
+            let versions = std::array::from_fn(|partition| self.draw(partition));
+            (versions, (0..PARTITIONS).map(|at| (at.to_string(), versions[at])).collect())
+        };
+        let listed = Mutation { command: format!("DELETE WHERE {condition}"), blocks, ..Mutation::default() };
+        self.log(&Entry::Delete { listed, versions, ids });
     }
 }
 
-/// Every table, by its number in the world and its shard.
 #[derive(Debug, Default)]
-pub struct Tables(BTreeMap<(u64, usize), Table>);
+pub struct Tables {
+    task: Task,
+    /// By the number in the world and the shard, or the server if the table is plain.
+    all: BTreeMap<(u64, usize), Table>,
+}
 
 impl Tables {
     pub const NUMBERS: [u64; 3] = [OLD, NEW, SOURCE];
 
     pub fn new(task: Task) -> Self {
-        let on = |at: usize| Self::NUMBERS.map(|number| ((number, shard_of_server(at)), Table::default()));
-        Self((0..task.servers()).flat_map(on).collect())
+        let table = |number: u64| Table { is_plain: task.is_plain(number), ..Table::default() };
+        let on = |at: usize| Self::NUMBERS.map(|number| (Self::key(task, number, at), table(number)));
+        Self { task, all: (0..task.servers()).flat_map(on).collect() }
     }
 
-    /// The table in this server's shard.
+    fn key(task: Task, number: u64, at: usize) -> (u64, usize) {
+        (number, if task.is_plain(number) { at } else { shard_of_server(at) })
+    }
+
+    /// The table of which this server has a replica.
     pub fn on(&mut self, number: u64, at: usize) -> &mut Table {
-        self.0.get_mut(&(number, shard_of_server(at))).unwrap()
+        self.all.get_mut(&Self::key(self.task, number, at)).unwrap()
     }
 
-    pub fn comment(&self, number: u64, at: usize) -> &'static str {
-        self.0[&(number, shard_of_server(at))].comment
+    pub fn get(&self, number: u64, at: usize) -> &Table {
+        &self.all[&Self::key(self.task, number, at)]
     }
 
     pub fn replica(&self, number: u64, at: usize) -> &Replica {
-        &self.0[&(number, shard_of_server(at))].replicas[at % REPLICAS]
+        &self.get(number, at).replicas[at % REPLICAS]
     }
 
     pub fn replica_mut(&mut self, number: u64, at: usize) -> &mut Replica {
@@ -273,11 +296,14 @@ impl Tables {
     }
 
     pub fn replicas(&mut self) -> impl Iterator<Item = &mut Replica> {
-        self.0.values_mut().flat_map(|table| &mut table.replicas)
+        self.all.values_mut().flat_map(|table| &mut table.replicas)
     }
 
     /// The committed rows of all shards.
     pub fn ids(&self, number: u64) -> BTreeSet<u64> {
-        self.0.range((number, 0)..(number + 1, 0)).flat_map(|(_, table)| table.committed.ids(None)).collect()
+        self.all
+            .range((number, 0)..(number + 1, 0))
+            .flat_map(|(_, table)| table.committed.ids(None))
+            .collect()
     }
 }

@@ -1,7 +1,7 @@
 //! What a run does, and which servers and tables it has for that.
 
-use super::table::REPLICAS;
-use crate::support::build::{OLD, TARGET};
+use super::table::{REPLICAS, partition_of};
+use crate::support::build::{NEW, OLD, TARGET};
 use crate::support::facts::table;
 use publication_protocol::admission::activity::Forwarder;
 use publication_protocol::observation::rebuild::Table;
@@ -18,6 +18,7 @@ pub const VIEW: &str = "view";
 pub const DISTRIBUTED: &str = "spread";
 /// The number of replicas of each shard.
 pub const TWO_SHARDS: &[u32] = &[REPLICAS as u32, 1];
+const ONE_SHARD: &[u32] = &[REPLICAS as u32];
 /// The view of a backfill leaves out the multiples of this.
 const FILTERED: u64 = 7;
 
@@ -33,6 +34,10 @@ pub enum Task {
     ForwardedBackfill,
     /// The second shard is younger than some rows, and than some queued inserts.
     Rebalance,
+    /// Each replica has its own plain copy of the target, with its own clients.
+    Union,
+    /// The same on two shards, of which the second has only one copy.
+    ShardedUnion,
 }
 
 pub fn shard_of_server(at: usize) -> usize {
@@ -44,12 +49,36 @@ impl Task {
         matches!(self, Self::Backfill | Self::ForwardedBackfill)
     }
 
+    pub fn is_union(self) -> bool {
+        matches!(self, Self::Union | Self::ShardedUnion)
+    }
+
+    /// Whether a Distributed table chooses the shard of each row.
     pub fn is_sharded(self) -> bool {
         matches!(self, Self::ForwardedBackfill | Self::Rebalance)
     }
 
+    /// Whether each server has its own copy of this table.
+    pub fn is_plain(self, table: u64) -> bool {
+        self.is_union() && table != NEW
+    }
+
+    /// The number of replicas of each shard, if the tables have another UUID on each server.
+    pub fn shards(self) -> Option<&'static [u32]> {
+        match self {
+            Self::Rebuild | Self::HeldRebuild | Self::Backfill => None,
+            Self::Union => Some(ONE_SHARD),
+            Self::ForwardedBackfill | Self::Rebalance | Self::ShardedUnion => Some(TWO_SHARDS),
+        }
+    }
+
     pub fn servers(self) -> usize {
-        if self.is_sharded() { TWO_SHARDS.iter().sum::<u32>() as usize } else { REPLICAS }
+        self.shards().unwrap_or(ONE_SHARD).iter().sum::<u32>() as usize
+    }
+
+    /// The candidate of a union has the target's partition key.
+    pub fn partition_of(self, table: u64, id: u64) -> usize {
+        partition_of(if self.is_union() { OLD } else { table }, id)
     }
 
     /// The table whose rows are copied.
@@ -76,6 +105,7 @@ impl Task {
             Self::Rebalance => {
                 Flow { destination: Destination::ByKey(table("db", DISTRIBUTED)), ..Flow::PLAIN }
             }
+            Self::Union | Self::ShardedUnion => Flow { origin: Origin::Copies, ..Flow::PLAIN },
         }
     }
 

@@ -1,0 +1,79 @@
+//! What the servers say of the plain copies that a union starts from. The world itself knows only replicated tables.
+
+use super::queries::Queries;
+use super::servers::number_of;
+use super::task::{Task, shard_of_server};
+use crate::support::build::{OLD, server};
+use crate::support::world::Inner;
+use publication_protocol::admission::preflight::PreflightAnswer;
+use publication_protocol::observation::generation::TableFact;
+use publication_protocol::observation::members::MembersAnswer;
+use publication_protocol::observation::rebuild::Table;
+use publication_protocol::types::server_error::ALL_CONNECTION_TRIES_FAILED;
+use std::collections::BTreeSet;
+
+/// How many rows of one copy another copy of its shard has too, and how many only this one has.
+pub struct Sample {
+    pub shard_num: u64,
+    pub mirrored: u64,
+    pub own: u64,
+}
+
+/// The candidate of a union must state its window, and each copy was created on its own server.
+pub fn adapt_table(task: Task, number: u64, at: usize, table: &mut Table) {
+    let (from, to) = if task.is_plain(number) {
+        table.engine = "MergeTree".into();
+        table.uuid = format!("{number}-{at}");
+        (format!("ReplicatedMergeTree('{}', 'r')", table.keeper_path.take().unwrap()), "MergeTree")
+    } else if task.is_union() {
+        ("SETTINGS".to_owned(), "SETTINGS replicated_deduplication_window = 0,")
+    } else {
+        return;
+    };
+    table.engine_full = table.engine_full.replace(&from, to);
+    table.create_query = table.create_query.replace(&from, to);
+}
+
+/// A copy has no row in `system.replicas`.
+pub fn adapt_members(task: Task, mut answer: MembersAnswer) -> MembersAnswer {
+    for fact in answer.members.iter_mut().flat_map(|member| member.tables.values_mut()) {
+        if let TableFact::Generation { identity, replica_name, path_macros } = fact
+            && task.is_union()
+            && identity.uuid.as_str().ends_with(&format!("-{OLD:012}"))
+        {
+            identity.zookeeper_name.clear();
+            identity.zookeeper_path.clear();
+            replica_name.clear();
+            path_macros.clear();
+        }
+    }
+    answer
+}
+
+/// Keeper lists no replicas of a copy.
+pub fn adapt_preflight(task: Task, world: &Inner, mut answer: PreflightAnswer) -> PreflightAnswer {
+    for facts in &mut answer.members {
+        let member = world.members.iter().find(|it| server(it.number) == facts.server_uuid).unwrap();
+        facts.replicas.retain(|set| member.tables.get(&set.table).is_none_or(|it| !task.is_plain(*it)));
+    }
+    answer
+}
+
+/// One query reads every server. The tables are so small that the sample has all their rows.
+pub fn samples(queries: &Queries<'_>) -> Result<Vec<Sample>, u32> {
+    let Queries { world, tables, method, .. } = queries;
+    let mut copies = Vec::new();
+    for (at, member) in world.members.iter().enumerate() {
+        if !member.up {
+            return Err(ALL_CONNECTION_TRIES_FAILED);
+        }
+        let number = number_of(world, at, &method.mapping.old.name)?;
+        copies.push(BTreeSet::from_iter(tables.replica(number, at).ids(None)));
+    }
+    let sample = |(at, ids): (usize, &BTreeSet<u64>)| {
+        let peers = (0..copies.len()).filter(|it| *it != at && shard_of_server(*it) == shard_of_server(at));
+        let mirrored = ids.iter().filter(|id| peers.clone().any(|peer| copies[peer].contains(id))).count();
+        Sample { shard_num: at as u64 + 1, mirrored: mirrored as u64, own: (ids.len() - mirrored) as u64 }
+    };
+    Ok(copies.iter().enumerate().map(sample).collect())
+}
