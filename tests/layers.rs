@@ -141,6 +141,16 @@ fn decisions_of_the_rebuild_import_only_earlier_ones() {
 }
 
 #[test]
+fn sql_of_the_rebuild_imports_only_earlier_files() {
+    let order = "pieces filter expiry blocks hashes shards ranges source sums merged keys lookup history copies storage logged past rows questions";
+    assert_order(
+        "src/clickhouse/sql/rebuild",
+        "crate::clickhouse::sql::rebuild::",
+        &Vec::from_iter(order.split(' ')),
+    );
+}
+
+#[test]
 fn operator_folders_import_only_earlier_ones() {
     let order = [
         "environment",

@@ -1,6 +1,6 @@
 //! What the servers say of the plain copies that a union starts from. The world itself knows only replicated tables.
 
-use super::queries::Queries;
+use super::queries::Answering;
 use super::servers::number_of;
 use super::task::{Task, shard_of_server};
 use crate::support::build::{OLD, server};
@@ -9,15 +9,9 @@ use publication_protocol::admission::preflight::PreflightAnswer;
 use publication_protocol::observation::generation::TableFact;
 use publication_protocol::observation::members::MembersAnswer;
 use publication_protocol::observation::rebuild::Table;
+use publication_protocol::rebuild::variants::replicate::shared::Overlap;
 use publication_protocol::types::server_error::ALL_CONNECTION_TRIES_FAILED;
-use std::collections::BTreeSet;
-
-/// How many rows of one copy another copy of its shard has too, and how many only this one has.
-pub struct Sample {
-    pub shard_num: u64,
-    pub mirrored: u64,
-    pub own: u64,
-}
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The candidate of a union must state its window, and each copy was created on its own server.
 pub fn adapt_table(task: Task, number: u64, at: usize, table: &mut Table) {
@@ -60,8 +54,8 @@ pub fn adapt_preflight(task: Task, world: &Inner, mut answer: PreflightAnswer) -
 }
 
 /// One query reads every server. The tables are so small that the sample has all their rows.
-pub fn samples(queries: &Queries<'_>) -> Result<Vec<Sample>, u32> {
-    let Queries { world, tables, method, .. } = queries;
+pub fn overlaps(queries: &Answering<'_>) -> Result<BTreeMap<u64, Overlap>, u32> {
+    let Answering { world, tables, method, .. } = queries;
     let mut copies = Vec::new();
     for (at, member) in world.members.iter().enumerate() {
         if !member.up {
@@ -73,7 +67,10 @@ pub fn samples(queries: &Queries<'_>) -> Result<Vec<Sample>, u32> {
     let sample = |(at, ids): (usize, &BTreeSet<u64>)| {
         let peers = (0..copies.len()).filter(|it| *it != at && shard_of_server(*it) == shard_of_server(at));
         let mirrored = ids.iter().filter(|id| peers.clone().any(|peer| copies[peer].contains(id))).count();
-        Sample { shard_num: at as u64 + 1, mirrored: mirrored as u64, own: (ids.len() - mirrored) as u64 }
+        (
+            at as u64 + 1,
+            Overlap { sampled: ids.len() as u64, shared: mirrored as u64, mirrored: mirrored as u64 },
+        )
     };
     Ok(copies.iter().enumerate().map(sample).collect())
 }

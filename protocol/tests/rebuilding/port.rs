@@ -1,7 +1,7 @@
 //! The ports of a rebuild and of its publication. Each call gives way, so a pass can be interleaved or dropped there.
 
 use super::copies::{adapt_members, adapt_preflight, adapt_table};
-use super::queries::Queries;
+use super::queries::Query;
 use super::servers::{Servers, number_of};
 use super::table::{Replica, hash};
 use super::task::{DISTRIBUTED, FEEDER, Task, VIEW, distributed, shard_of_server};
@@ -17,8 +17,8 @@ use publication_protocol::authority::local::{LocalOutcome, SyncAsk};
 use publication_protocol::driver::ports::{Catalog, ControlTable, Environment};
 use publication_protocol::driver::rebuild::View;
 use publication_protocol::driver::rebuild::port::{
-    Background, Change, Comparison, Description, Dictionary, Effort, Logged, Order, Question, Reading,
-    RebuildPort, Statement, Tally, Writes,
+    Background, Change, Description, Dictionary, Effort, Logged, Order, Process, Queries, QueryLog, Rows,
+    Statement, Statements, Tables, Workloads, Writes,
 };
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::members::{MembersAnswer, MembersAsk};
@@ -65,7 +65,7 @@ impl Ports {
     }
 
     /// None if the server is down.
-    async fn on<T>(
+    pub async fn on<T>(
         &self,
         server: &ServerUuid,
         effect: impl FnOnce(&mut Inner, &mut Servers, usize) -> T + Send,
@@ -88,19 +88,6 @@ impl Ports {
             }
         }
         (answers, failures)
-    }
-
-    async fn query<T>(
-        &self,
-        method: &Method,
-        server: &ServerUuid,
-        ask: impl FnOnce(Queries<'_>) -> Result<T, u32> + Send,
-    ) -> Result<T, QueryError> {
-        let task = self.task;
-        let answer = self.on(server, |world, servers, at| {
-            ask(Queries { world, tables: &servers.tables, task, method, at })
-        });
-        answer.await.ok_or(QueryError::NoAnswer)?.map_err(QueryError::Code)
     }
 
     async fn send_one(&self, order: &Order) -> LocalOutcome {
@@ -289,36 +276,28 @@ impl Catalog for Ports {
     }
 }
 
-impl RebuildPort for Ports {
-    fn control(&self) -> &(impl ControlTable + Sync) {
-        &self.worker
+impl Process for Ports {
+    async fn sleep(&self, ms: u64) {
+        let until_ms = self.now().boot_ms + ms;
+        while self.now().boot_ms < until_ms {
+            give_way().await;
+        }
     }
 
-    fn catalog(&self) -> &(impl Catalog + Sync) {
-        self
+    fn announce(&self, _: &View) {}
+
+    fn shows_the_pause(&self) -> bool {
+        true
     }
 
-    async fn read_on_first(&self, key: &str) -> Option<(ServerUuid, Option<VersionedRow>)> {
-        self.worker.read_exact(&uuid(0), key).await
-    }
-
-    async fn configurations(&self) -> Result<BTreeMap<ServerUuid, Configuration>, Finding> {
-        let (all, failures) = self.on_each(|_, _, at| (uuid(at), Configuration::default())).await;
-        failures
-            .first()
-            .map_or(Ok(all.into_iter().collect()), |(label, failure)| Err(read_failure(label, *failure)))
-    }
-
-    async fn readers_of_all_replicas(&self, _: &Names, _: u64) -> Result<BTreeSet<String>, Finding> {
-        Ok(BTreeSet::new())
-    }
-
-    async fn has_table_setting(&self, _: &str) -> bool {
+    fn is_interrupted(&self) -> bool {
         false
     }
+}
 
-    async fn output(&self, _: &ServerUuid, _: &str) -> Result<Vec<Column>, QueryError> {
-        Ok(columns("UInt8"))
+impl Tables for Ports {
+    fn catalog(&self) -> &(impl Catalog + Sync) {
+        self
     }
 
     async fn describe(&self, _: &Names, others: &[TableName]) -> Result<Description, Finding> {
@@ -344,25 +323,28 @@ impl RebuildPort for Ports {
         panic!("no expression reads {name:?}")
     }
 
-    async fn flush_logs(&self) -> Vec<(String, LocalOutcome)> {
-        Vec::new()
+    async fn has_table_setting(&self, _: &str) -> bool {
+        false
     }
 
-    async fn logs_queries(&self, _: u64) -> Result<bool, Finding> {
-        Ok(true)
-    }
-
-    /// Two plain tables must not depend on the log.
-    async fn hidden_changes(&self, _: &Names, _: u64) -> Result<Vec<Logged>, Finding> {
-        Ok(Vec::new())
+    async fn configurations(&self) -> Result<BTreeMap<ServerUuid, Configuration>, Finding> {
+        let (all, failures) = self.on_each(|_, _, at| (uuid(at), Configuration::default())).await;
+        failures
+            .first()
+            .map_or(Ok(all.into_iter().collect()), |(label, failure)| Err(read_failure(label, *failure)))
     }
 
     async fn filtered(&self, tables: &[TableName]) -> Result<Option<TableName>, Finding> {
         panic!("no view joins {tables:?}")
     }
 
-    async fn policies_changed(&self, tables: &[TableName], _: u64) -> Result<bool, Finding> {
-        panic!("no view joins {tables:?}")
+    async fn parts(&self, _: &ServerUuid, table: &TableName, _: &[&str]) -> Result<Vec<Part>, Finding> {
+        panic!("the comparison covers every row of {table:?}")
+    }
+
+    /// Only a rest lets the candidate merge, and no simulated table has enough parts for one.
+    async fn merging_parts(&self, _: &ServerUuid, _: &TableName) -> Result<BTreeMap<String, usize>, Finding> {
+        Ok(BTreeMap::new())
     }
 
     async fn unstored_columns(
@@ -374,33 +356,27 @@ impl RebuildPort for Ports {
         panic!("{columns:?} have no default")
     }
 
-    async fn refreshes(&self, views: &[TableName]) -> Result<Vec<Refresh>, Finding> {
-        panic!("{views:?} are not refreshable")
-    }
-
-    fn clue(&self) -> Option<Clue> {
-        None
-    }
-
-    fn listing(&self, _: &Method, scan: &Scan) -> Option<String> {
-        panic!("two plain tables need no {scan:?}")
-    }
-
-    async fn parts(&self, _: &ServerUuid, table: &TableName, _: &[&str]) -> Result<Vec<Part>, Finding> {
-        panic!("the comparison covers every row of {table:?}")
-    }
-
-    async fn logged_creation(&self, _: &ServerUuid, table: &TableName) -> Result<u64, Finding> {
-        panic!("Keeper knows when {table:?} was created")
-    }
-
     async fn finished_mutations(&self, server: &ServerUuid, _: &TableName) -> Result<Vec<Mutation>, Finding> {
         let found = self.on(server, |_, servers, at| servers.tables.replica(OLD, at).finished.clone()).await;
         found.ok_or_else(|| read_failure("h1", ReadFailure::Unavailable))
     }
 
-    async fn writers(&self, _: &[TableName], _: u64, _: Option<u64>) -> Result<Vec<(Writer, Seen)>, Finding> {
-        Ok(Vec::new())
+    async fn uncommitted(
+        &self,
+        paths: &[(ServerUuid, String)],
+    ) -> Result<Vec<BTreeMap<String, u64>>, Finding> {
+        let mut all = Vec::new();
+        for (server, path) in paths {
+            let lowest = |_: &mut Inner, servers: &mut Servers, at| {
+                let (_, number) = path.rsplit_once('/').unwrap();
+                let held = servers.tables.on(number.parse().unwrap(), at).uncommitted.iter().rev();
+                held.map(|(partition, block)| (partition.to_string(), *block)).collect()
+            };
+            all.push(
+                self.on(server, lowest).await.ok_or_else(|| read_failure("h1", ReadFailure::Unavailable))?,
+            );
+        }
+        Ok(all)
     }
 
     async fn past(&self, _: &ServerUuid, view: &TableName, _: &Table, _: &Table) -> Result<Past, Finding> {
@@ -415,9 +391,8 @@ impl RebuildPort for Ports {
         Ok(self.with(|world, _| !world.unfinished().is_empty()))
     }
 
-    /// Only a rest lets the candidate merge, and no simulated table has enough parts for one.
-    async fn merging_parts(&self, _: &ServerUuid, _: &TableName) -> Result<BTreeMap<String, usize>, Finding> {
-        Ok(BTreeMap::new())
+    async fn refreshes(&self, views: &[TableName]) -> Result<Vec<Refresh>, Finding> {
+        panic!("{views:?} are not refreshable")
     }
 
     async fn background_writes(&self, of: &Background) -> Result<Writes, Finding> {
@@ -437,11 +412,62 @@ impl RebuildPort for Ports {
         });
         Ok(all)
     }
+}
+
+impl QueryLog for Ports {
+    async fn flush_logs(&self) -> Vec<(String, LocalOutcome)> {
+        Vec::new()
+    }
+
+    async fn logs_queries(&self, _: u64) -> Result<bool, Finding> {
+        Ok(true)
+    }
+
+    async fn writers(&self, _: &[TableName], _: u64, _: Option<u64>) -> Result<Vec<(Writer, Seen)>, Finding> {
+        Ok(Vec::new())
+    }
 
     async fn refused_inserts(&self, _: u64, _: Option<&str>) -> Result<Vec<(RunningQuery, u64)>, Finding> {
         Ok(Vec::new())
     }
 
+    /// Two plain tables must not depend on the log.
+    async fn hidden_changes(&self, _: &Names, _: u64) -> Result<Vec<Logged>, Finding> {
+        Ok(Vec::new())
+    }
+
+    async fn policies_changed(&self, tables: &[TableName], _: u64) -> Result<bool, Finding> {
+        panic!("no view joins {tables:?}")
+    }
+
+    async fn logged_creation(&self, _: &ServerUuid, table: &TableName) -> Result<u64, Finding> {
+        panic!("Keeper knows when {table:?} was created")
+    }
+
+    async fn readers_of_all_replicas(&self, _: &Names, _: u64) -> Result<BTreeSet<String>, Finding> {
+        Ok(BTreeSet::new())
+    }
+}
+
+impl Rows for Ports {
+    fn queries<'a>(&'a self, method: &'a Method, server: &'a ServerUuid, _: Effort) -> impl Queries + 'a {
+        Query { ports: self, method, server }
+    }
+
+    async fn output(&self, _: &ServerUuid, _: &str) -> Result<Vec<Column>, QueryError> {
+        Ok(columns("UInt8"))
+    }
+
+    fn clue(&self) -> Option<Clue> {
+        None
+    }
+
+    fn listing(&self, _: &Method, scan: &Scan) -> Option<String> {
+        panic!("two plain tables need no {scan:?}")
+    }
+}
+
+impl Workloads for Ports {
     async fn schedulers(&self) -> Result<Vec<Scheduler>, Finding> {
         let (all, failures) = self.on_each(|_, servers, at| servers.workloads[at].scheduler()).await;
         failures.first().map_or(Ok(all), |(label, failure)| Err(read_failure(label, *failure)))
@@ -469,43 +495,15 @@ impl RebuildPort for Ports {
     async fn flush_inserts(&self, server: &ServerUuid) -> LocalOutcome {
         self.on(server, |_, _, _| LocalOutcome::Done).await.unwrap_or(LocalOutcome::NotSent)
     }
+}
 
-    async fn uncommitted(
-        &self,
-        paths: &[(ServerUuid, String)],
-    ) -> Result<Vec<BTreeMap<String, u64>>, Finding> {
-        let mut all = Vec::new();
-        for (server, path) in paths {
-            let lowest = |_: &mut Inner, servers: &mut Servers, at| {
-                let (_, number) = path.rsplit_once('/').unwrap();
-                let held = servers.tables.on(number.parse().unwrap(), at).uncommitted.iter().rev();
-                held.map(|(partition, block)| (partition.to_string(), *block)).collect()
-            };
-            all.push(
-                self.on(server, lowest).await.ok_or_else(|| read_failure("h1", ReadFailure::Unavailable))?,
-            );
-        }
-        Ok(all)
+impl Statements for Ports {
+    fn control(&self) -> &(impl ControlTable + Sync) {
+        &self.worker
     }
 
-    async fn ask(
-        &self,
-        method: &Method,
-        server: &ServerUuid,
-        question: Question,
-        _: Effort,
-    ) -> Result<Vec<Tally>, QueryError> {
-        self.query(method, server, |it| it.answer(&question)).await
-    }
-
-    async fn compare(
-        &self,
-        method: &Method,
-        server: &ServerUuid,
-        query: Comparison,
-        _: Effort,
-    ) -> Result<Vec<Reading>, QueryError> {
-        self.query(method, server, |it| it.sums(&query)).await
+    async fn read_on_first(&self, key: &str) -> Option<(ServerUuid, Option<VersionedRow>)> {
+        self.worker.read_exact(&uuid(0), key).await
     }
 
     async fn send(&self, orders: &[Order]) -> Vec<LocalOutcome> {
@@ -515,22 +513,5 @@ impl RebuildPort for Ports {
         }
         give_way().await;
         outcomes
-    }
-
-    async fn sleep(&self, ms: u64) {
-        let until_ms = self.now().boot_ms + ms;
-        while self.now().boot_ms < until_ms {
-            give_way().await;
-        }
-    }
-
-    fn announce(&self, _: &View) {}
-
-    fn shows_the_pause(&self) -> bool {
-        true
-    }
-
-    fn is_interrupted(&self) -> bool {
-        false
     }
 }

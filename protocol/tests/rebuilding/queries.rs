@@ -1,24 +1,34 @@
 //! What one server answers to the queries of a rebuild. An error is the server's code.
 
 use super::clients::running_replica;
-use super::copies::{Sample, samples};
+use super::copies::overlaps;
+use super::port::Ports;
 use super::servers::{in_its_source, number_of};
 use super::table::{Part, Replica, Tables, covers, hash, partition_of};
 use super::task::{TWO_SHARDS, Task, shard_of_server};
 use crate::support::build::OLD;
 use crate::support::world::Inner;
-use publication_protocol::driver::rebuild::port::{Comparison, Question, Reading, Tally};
-use publication_protocol::rebuild::chunks::chunk::{Across, Chunk, Ranges};
+use publication_protocol::driver::rebuild::port::{
+    Checksum, ChecksumOf, Comparison, CountOf, ExpiredRows, HourlySum, Losses, LostHistory, Outlook, Queries,
+    Reading, Sought, Successor, TextOf,
+};
+use publication_protocol::observation::parts::Ends;
+use publication_protocol::observation::rebuild::Both;
+use publication_protocol::rebuild::chunks::chunk::{Across, ByShard, Chunk, Ranges};
 use publication_protocol::rebuild::comparison::criteria::LAST_HOUR;
-use publication_protocol::rebuild::comparison::division::Keys;
+use publication_protocol::rebuild::comparison::division::{Border, Keys};
 use publication_protocol::rebuild::method::Method;
 use publication_protocol::rebuild::method::history::Loss;
+use publication_protocol::rebuild::variants::replicate::shared::{Overlap, Probe};
+use publication_protocol::record::rebuild::Sum;
 use publication_protocol::sql::parse::TableName;
+use publication_protocol::types::identity::ServerUuid;
 use publication_protocol::types::server_error::{
-    ALL_CONNECTION_TRIES_FAILED, QUERY_CACHE_USED_WITH_NONDETERMINISTIC_FUNCTIONS,
+    ALL_CONNECTION_TRIES_FAILED, QUERY_CACHE_USED_WITH_NONDETERMINISTIC_FUNCTIONS, QueryError,
 };
+use std::collections::{BTreeMap, BTreeSet};
 
-pub struct Queries<'a> {
+pub struct Answering<'a> {
     pub world: &'a Inner,
     pub tables: &'a Tables,
     pub task: Task,
@@ -26,9 +36,9 @@ pub struct Queries<'a> {
     pub at: usize,
 }
 
-impl Queries<'_> {
+impl Answering<'_> {
     /// Each row has a reading of its own.
-    pub fn sums(&self, query: &Comparison) -> Result<Vec<Reading>, u32> {
+    fn sums(&self, query: &Comparison) -> Result<Vec<Reading>, u32> {
         let Comparison::Parts { of_candidate, names, offsets, .. } = query else {
             panic!("two plain tables need no {query:?}")
         };
@@ -51,47 +61,44 @@ impl Queries<'_> {
         Ok(all)
     }
 
-    pub fn answer(&self, question: &Question) -> Result<Vec<Tally>, u32> {
-        let mapping = &self.method.mapping;
-        let (old, new) =
-            (self.replica(self.at, &mapping.old.name)?, self.replica(self.at, &mapping.new.name)?);
+    fn checksum(&self, of: &ChecksumOf) -> Result<Checksum, u32> {
+        let Both { old, new } = self.both()?;
         let stored = |chunk: &Chunk| old.ids_of(&in_its_source(self.method, chunk));
-        let given =
-            |chunk: &Chunk| checksum(stored(chunk).iter().filter(|id| self.task.keeps(**id)).map(hash));
-        let landed = |ranges: &Ranges| checksum(new.ids(Some(ranges)).iter().map(|id| self.landed_hash(*id)));
-        let for_the_ledger = |sum: Tally| Tally { partition: LAST_HOUR.to_string(), ..sum };
-        Ok(match question {
-            Question::Source(chunk) => vec![given(chunk)],
-            Question::Landed(ranges) => vec![landed(ranges)],
-            Question::Fed { chunk, .. } => {
-                vec![for_the_ledger(checksum(stored(chunk).iter().map(hash))), given(chunk)]
+        let given = |chunk: &Chunk| sum(stored(chunk).iter().filter(|id| self.task.keeps(**id)).map(hash));
+        let landed = |ranges: &Ranges| sum(new.ids(Some(ranges)).iter().map(|id| self.landed_hash(*id)));
+        let (total, for_the_ledger) = match of {
+            ChecksumOf::Source(chunk) => (given(chunk), None),
+            ChecksumOf::Landed(ranges) => (landed(ranges), None),
+            ChecksumOf::Fed { chunk, .. } => (given(chunk), Some(sum(stored(chunk).iter().map(hash)))),
+            ChecksumOf::Results { ranges, .. } => (landed(ranges), Some(landed(ranges))),
+            ChecksumOf::Shards => self.one_of_each_shard().map(|_| (Sum::default(), None))?,
+            _ => panic!("two plain tables need no {of:?}"),
+        };
+        let hours = for_the_ledger.map(|sum| HourlySum { part: String::new(), hour: LAST_HOUR, sum });
+        Ok(Checksum { total, hours: Vec::from_iter(hours), ..Checksum::default() })
+    }
+
+    fn finds(&self, sought: &Sought) -> Result<bool, u32> {
+        match sought {
+            Sought::Undeleted(deletion) => Ok(!self.both()?.new.deleted_by(deletion).is_empty()),
+            Sought::Call(function) if function == "now" => {
+                Err(QUERY_CACHE_USED_WITH_NONDETERMINISTIC_FUNCTIONS)
             }
-            Question::Results { ranges, .. } => vec![for_the_ledger(landed(ranges)), landed(ranges)],
-            Question::Lost { ranges, keys, across, .. } => self.lost(ranges, keys, across.as_ref())?,
-            Question::Undeleted(deletion) => vec![Tally::default(); new.deleted_by(deletion).len().min(1)],
-            Question::Call(function) if function == "now" => {
-                return Err(QUERY_CACHE_USED_WITH_NONDETERMINISTIC_FUNCTIONS);
-            }
-            Question::Shards => self.one_of_each_shard().map(|_| Vec::new())?,
-            Question::Shared(_) => {
-                let kinds = |it: Sample| {
-                    let tally = |kind: &str, rows| Tally { partition: kind.into(), rows, hash: it.shard_num };
-                    [tally("mirrored", it.mirrored), tally("own", it.own)]
-                };
-                samples(self)?.into_iter().flat_map(kinds).collect()
-            }
-            Question::OwnZone => vec![Tally { partition: "UTC".into(), ..Tally::default() }],
-            Question::Trial(_)
-            | Question::Call(_)
-            | Question::Expired { .. }
-            | Question::Losses { .. }
-            | Question::Partitions { .. } => Vec::new(),
-            _ => panic!("two plain tables need no {question:?}"),
+            Sought::Trial(_) | Sought::Call(_) => Ok(false),
+            _ => panic!("two plain tables need no {sought:?}"),
+        }
+    }
+
+    fn both(&self) -> Result<Both<&Replica>, u32> {
+        let mapping = &self.method.mapping;
+        Ok(Both {
+            old: self.replica(self.at, &mapping.old.name)?,
+            new: self.replica(self.at, &mapping.new.name)?,
         })
     }
 
     /// Each row is a key of its own.
-    fn lost(&self, ranges: &Ranges, keys: &Keys, across: Option<&Across>) -> Result<Vec<Tally>, u32> {
+    fn lost(&self, ranges: &Ranges, keys: &Keys, across: Option<&Across>) -> Result<Vec<LostHistory>, u32> {
         let mapping = &self.method.mapping;
         let (mut settled, mut recomputed) = (Vec::new(), Vec::new());
         for at in if across.is_some() { self.one_of_each_shard()? } else { vec![self.at] } {
@@ -107,10 +114,9 @@ impl Queries<'_> {
             recomputed.extend(self.replica(at, &mapping.new.name)?.ids(None));
         }
         settled.retain(|part| part.rows.iter().any(|(id, _)| !recomputed.contains(id)));
-        let cause = Loss::ALL.iter().position(|it| *it == Loss::Missing).unwrap() as u64;
         Ok(settled
             .iter()
-            .map(|it| Tally { partition: it.partition.to_string(), rows: 1, hash: cause })
+            .map(|it| LostHistory { partition: it.partition.to_string(), cause: Loss::Missing })
             .collect())
     }
 
@@ -133,10 +139,105 @@ impl Queries<'_> {
     }
 }
 
-fn checksum(hashes: impl Iterator<Item = u64>) -> Tally {
-    hashes.fold(Tally::default(), |sum, it| Tally {
-        rows: sum.rows + 1,
-        hash: sum.hash.wrapping_add(it),
-        ..sum
-    })
+fn sum(hashes: impl Iterator<Item = u64>) -> Sum {
+    hashes.fold(Sum::default(), |sum, it| Sum { rows: sum.rows + 1, hash: sum.hash.wrapping_add(it) })
+}
+
+#[derive(Clone, Copy)]
+pub struct Query<'a> {
+    pub ports: &'a Ports,
+    pub method: &'a Method,
+    pub server: &'a ServerUuid,
+}
+
+type Answer<T> = Result<T, QueryError>;
+
+impl Query<'_> {
+    async fn run<T>(self, ask: impl FnOnce(Answering<'_>) -> Result<T, u32> + Send) -> Answer<T> {
+        let (task, method) = (self.ports.task, self.method);
+        let answer = self.ports.on(self.server, |world, servers, at| {
+            ask(Answering { world, tables: &servers.tables, task, method, at })
+        });
+        answer.await.ok_or(QueryError::NoAnswer)?.map_err(QueryError::Code)
+    }
+
+    /// The query fails unless the server has both tables.
+    async fn of_both<T>(self, ask: impl FnOnce(Answering<'_>) -> Result<T, u32> + Send) -> Answer<T> {
+        self.run(|it| it.both().map(drop).and_then(|()| ask(it))).await
+    }
+}
+
+impl Queries for Query<'_> {
+    async fn checksum(self, of: ChecksumOf) -> Answer<Checksum> {
+        self.run(|it| it.checksum(&of)).await
+    }
+
+    async fn compare(self, query: Comparison) -> Answer<Vec<Reading>> {
+        self.run(|it| it.sums(&query)).await
+    }
+
+    async fn finds(self, sought: Sought) -> Answer<bool> {
+        self.of_both(|it| it.finds(&sought)).await
+    }
+
+    async fn text(self, of: TextOf) -> Answer<Option<String>> {
+        assert_eq!(of, TextOf::OwnZone);
+        self.of_both(|_| Ok(Some("UTC".into()))).await
+    }
+
+    async fn expired(self, _: u64) -> Answer<Vec<ExpiredRows>> {
+        self.of_both(|_| Ok(Vec::new())).await
+    }
+
+    async fn lost_history(
+        self,
+        ranges: Ranges,
+        keys: Keys,
+        _: u64,
+        across: Option<Across>,
+    ) -> Answer<Vec<LostHistory>> {
+        self.of_both(|it| it.lost(&ranges, &keys, across.as_ref())).await
+    }
+
+    async fn outlook(self, _: u64) -> Answer<Outlook> {
+        let partitions =
+            |table: &Replica| BTreeSet::from_iter(table.parts.iter().map(|it| it.partition)).len() as u64;
+        self.run(|it| Ok(Outlook { partitions: partitions(it.both()?.old), kept_per_mille: 1_000 })).await
+    }
+
+    async fn losses(self, _: u64, _: u64) -> Answer<Losses> {
+        self.of_both(|_| Ok(Losses::default())).await
+    }
+
+    async fn overlaps(self, _: &Probe) -> Answer<BTreeMap<u64, Overlap>> {
+        self.of_both(|it| overlaps(&it)).await
+    }
+
+    async fn source_by_column(self, chunk: Chunk) -> Answer<BTreeMap<String, u64>> {
+        panic!("{chunk:?} has been copied wrongly")
+    }
+
+    async fn landed_by_column(self, ranges: Ranges) -> Answer<BTreeMap<String, u64>> {
+        panic!("{ranges:?} have been copied wrongly")
+    }
+
+    async fn count(self, of: CountOf) -> Answer<u64> {
+        panic!("two plain tables need no {of:?}")
+    }
+
+    async fn outlived(self, _: u64) -> Answer<BTreeSet<String>> {
+        panic!("no row is old enough for the TTL")
+    }
+
+    async fn borders(self, elements: &[String], _: Option<BTreeSet<String>>, _: u64) -> Answer<Vec<Border>> {
+        panic!("no table is so large that {elements:?} must be divided")
+    }
+
+    async fn waiting(self, _: ByShard) -> Answer<Ends> {
+        panic!("the rows of two plain tables move in any order")
+    }
+
+    async fn successors(self, of: &BTreeSet<String>, _: u64) -> Answer<Vec<Successor>> {
+        panic!("{of:?} are not on a cold volume")
+    }
 }

@@ -6,7 +6,7 @@ use crate::clickhouse::rebuild::Servers;
 use crate::clickhouse::{Authority, Connection};
 use crate::controller::last_paused;
 use crate::presentation::note::{Level, Note};
-use publication_protocol::driver::rebuild::port::RebuildPort;
+use publication_protocol::driver::rebuild::port::Tables;
 use publication_protocol::sql::marks::Mark;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::identifier;

@@ -19,7 +19,7 @@ use kube::{Api, ResourceExt};
 use publication_protocol::driver::End;
 use publication_protocol::driver::ports::Owners;
 use publication_protocol::driver::publisher::Ports;
-use publication_protocol::driver::rebuild::port::RebuildPort;
+use publication_protocol::driver::rebuild::port::Tables;
 use publication_protocol::driver::rebuild::{Memory, Report, Wish, pass};
 use publication_protocol::driver::upkeep::{self, Remembered, Upkeep};
 use publication_protocol::driver::verdict::SlotName;

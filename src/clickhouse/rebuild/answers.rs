@@ -2,29 +2,23 @@
 
 use crate::clickhouse::rows::Read;
 use clickhouse::Row;
-use publication_protocol::driver::rebuild::port::{Reading, Tally};
+use publication_protocol::driver::rebuild::port::Reading;
 use serde::Deserialize;
 
-#[derive(Row, Deserialize)]
-pub(super) struct TallyRow {
-    #[serde(rename = "__partition")]
-    partition: String,
-    #[serde(rename = "__rows")]
-    rows: u64,
-    #[serde(rename = "__hash")]
-    hash: u64,
-}
+const TWO_TABLES: &str = "the comparison of two tables";
 
-impl From<TallyRow> for Tally {
-    fn from(row: TallyRow) -> Self {
-        let TallyRow { partition, rows, hash } = row;
-        Self { partition, rows, hash }
-    }
+/// The caller names the columns of these short rows.
+macro_rules! short_rows {
+    ($($row:ty),*) => { $(impl Read for $row { const OF: &'static str = TWO_TABLES; })* };
 }
-
-impl Read for TallyRow {
-    const OF: &'static str = "the comparison of two tables";
-}
+short_rows!(
+    u64,
+    (u64, u64),
+    (u64, u64, u64, u64),
+    (String, u64),
+    (String, u64, u64),
+    (String, String, u64, u64, u64)
+);
 
 #[derive(Row, Deserialize)]
 pub(super) struct ReadingRow {
@@ -58,7 +52,7 @@ impl From<ReadingRow> for Reading {
 }
 
 impl Read for ReadingRow {
-    const OF: &'static str = TallyRow::OF;
+    const OF: &'static str = TWO_TABLES;
     // A part can have a row for each partition of the target, and for each hour of expiry.
     const LONG_ANSWER_BYTES_MAX: u64 = 32 << 20;
 }

@@ -1,7 +1,7 @@
 //! Y-1, Y-2: sorts out what one server says about the columns and keys of a rebuild's tables, and about its limits.
 
 use crate::clickhouse::stack::Stack;
-use publication_protocol::driver::rebuild::port::{Description, Tally};
+use publication_protocol::driver::rebuild::port::Description;
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::rebuild::Both;
 use publication_protocol::rebuild::chunks::threads::Allowance;
@@ -52,13 +52,14 @@ fn structures(stack: &mut Stack) -> Result<BTreeMap<TableName, Structure>, ReadF
 
 /// Each row has the name of a setting, its maximum in the profile, and its value there, or for threads its default. 0 stands for no limit.
 /// A setting of threads that the user cannot change has the name `fixed`.
-pub(super) fn allowance(settings: &[Tally], memory_bytes: u64) -> Allowance {
-    let (memory, threads): (Vec<&Tally>, Vec<&Tally>) =
-        settings.iter().partition(|it| it.partition == "max_memory_usage");
+pub(super) fn allowance(settings: &[(String, u64, u64)], memory_bytes: u64) -> Allowance {
+    let (memory, threads): (Vec<_>, Vec<_>) =
+        settings.iter().partition(|(name, ..)| name == "max_memory_usage");
     let mut allowance = Allowance::default();
-    allowance.cores = threads.iter().map(|it| it.hash).max().unwrap_or(0);
-    allowance.threads = threads.iter().map(|it| it.rows).filter(|it| *it > 0).min();
-    allowance.has_fixed_threads = threads.iter().any(|it| it.partition == "fixed");
-    allowance.memory_bytes = memory.iter().map(|it| it.hash).chain([memory_bytes]).filter(|it| *it > 0).min();
+    allowance.cores = threads.iter().map(|(.., default)| *default).max().unwrap_or(0);
+    allowance.threads = threads.iter().map(|(_, max, _)| *max).filter(|it| *it > 0).min();
+    allowance.has_fixed_threads = threads.iter().any(|(name, ..)| name == "fixed");
+    allowance.memory_bytes =
+        memory.iter().map(|(.., value)| *value).chain([memory_bytes]).filter(|it| *it > 0).min();
     allowance
 }

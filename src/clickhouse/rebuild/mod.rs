@@ -1,9 +1,10 @@
-//! How a rebuild reaches the servers. Whatever evaluates an author's expressions runs as the `rebuildUser` (`rebuilder.rs`), and
+//! How a rebuild reaches the servers. Whatever evaluates an author's expressions runs as the `rebuildUser` (`queries.rs`, `rebuilder.rs`), and
 //! the other reads as the operator (`system_tables.rs`). `sender.rs` sends the statements.
 
 mod answers;
 mod description;
 mod pinned;
+mod queries;
 mod rebuilder;
 mod sender;
 mod storage;
@@ -28,8 +29,8 @@ use publication_protocol::authority::local::LocalOutcome;
 use publication_protocol::driver::ports::{Catalog, ControlTable, Ddl, Environment};
 use publication_protocol::driver::rebuild::View;
 use publication_protocol::driver::rebuild::port::{
-    Background, Comparison, Description, Dictionary, Effort, Logged, Order, Question, Reading, RebuildPort,
-    Tally, Writes,
+    Background, Description, Dictionary, Effort, Logged, Order, Process, Queries, QueryLog, Rows, Statements,
+    Tables, Workloads, Writes,
 };
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::mutation::Mutation;
@@ -52,6 +53,7 @@ use publication_protocol::sql::parse::TableName;
 use publication_protocol::types::finding::Finding;
 use publication_protocol::types::identity::{Names, Random, ServerUuid};
 use publication_protocol::types::server_error::{BAD_ARGUMENTS, QueryError};
+use queries::Query;
 use rebuilder::Rebuilder;
 use sender::Sender;
 use std::collections::{BTreeMap, BTreeSet};
@@ -118,22 +120,27 @@ impl Environment for Servers<'_> {
     }
 }
 
-impl RebuildPort for Servers<'_> {
-    fn control(&self) -> &(impl ControlTable + Sync) {
-        &self.control
+impl Process for Servers<'_> {
+    async fn sleep(&self, ms: u64) {
+        tokio::time::sleep(Duration::from_millis(ms)).await;
     }
 
+    fn announce(&self, view: &View) {
+        (self.announce)(view);
+    }
+
+    fn shows_the_pause(&self) -> bool {
+        (self.shows_the_pause)()
+    }
+
+    fn is_interrupted(&self) -> bool {
+        (self.is_interrupted)()
+    }
+}
+
+impl Tables for Servers<'_> {
     fn catalog(&self) -> &(impl Catalog + Sync) {
         &self.catalog
-    }
-
-    async fn read_on_first(&self, key: &str) -> Option<(ServerUuid, Option<VersionedRow>)> {
-        let read = self.control.read_at(self.connection.endpoints().first()?, key);
-        tokio::time::timeout(FIRST_SERVER_WAIT, read).await.ok()?
-    }
-
-    async fn output(&self, server: &ServerUuid, query: &str) -> Result<Vec<Column>, QueryError> {
-        self.rebuilder().output(server, query).await
     }
 
     async fn describe(&self, names: &Names, others: &[TableName]) -> Result<Description, Finding> {
@@ -178,37 +185,6 @@ impl RebuildPort for Servers<'_> {
         Ok(BTreeMap::from_iter(try_join_all(Vec::from_iter(reads)).await?))
     }
 
-    async fn readers_of_all_replicas(
-        &self,
-        names: &Names,
-        since_ms: u64,
-    ) -> Result<BTreeSet<String>, Finding> {
-        let each = self
-            .system
-            .logged::<(String,)>(|| logged::readers_of_all_replicas(&names.target, since_ms))
-            .await?;
-        Ok(each.into_iter().flatten().flatten().map(|(user,)| user).collect())
-    }
-
-    async fn flush_logs(&self) -> Vec<(String, LocalOutcome)> {
-        self.sender().flush_logs().await
-    }
-
-    async fn logs_queries(&self, since_ms: u64) -> Result<bool, Finding> {
-        let recent = self.system.logged::<(String,)>(|| logged::logs_queries(since_ms)).await?;
-        Ok(recent.iter().all(|rows| rows.as_ref().is_some_and(|it| !it.is_empty())))
-    }
-
-    async fn hidden_changes(&self, names: &Names, since_ms: u64) -> Result<Vec<Logged>, Finding> {
-        let each = self.system.logged(|| logged::hidden_changes(&names.target, since_ms)).await?;
-        let logged = |(database, head, verb, ids): (_, _, String, Vec<String>)| Logged {
-            query: RunningQuery { database, head, ..RunningQuery::default() },
-            verb: verb.trim().to_owned(),
-            partitions: ids.into_iter().collect(),
-        };
-        Ok(each.into_iter().flatten().flatten().map(logged).collect())
-    }
-
     async fn filtered(&self, tables: &[TableName]) -> Result<Option<TableName>, Finding> {
         let reads = self.connection.endpoints().iter().map(|endpoint| async move {
             let (_, policies) = self.system.rows(endpoint, sql::policies(tables)).await?;
@@ -218,11 +194,6 @@ impl RebuildPort for Servers<'_> {
                 .map_err(|it| read_failure(endpoint.label(), it))
         });
         Ok(try_join_all(Vec::from_iter(reads)).await?.into_iter().flatten().next())
-    }
-
-    async fn policies_changed(&self, tables: &[TableName], since_ms: u64) -> Result<bool, Finding> {
-        let each = self.system.logged::<(String,)>(|| logged::changes_of_policies(tables, since_ms)).await?;
-        Ok(each.iter().flatten().any(|rows| !rows.is_empty()))
     }
 
     async fn parts(
@@ -253,32 +224,20 @@ impl RebuildPort for Servers<'_> {
         Ok(rows.into_iter().map(|(column,)| column).collect())
     }
 
-    async fn refreshes(&self, views: &[TableName]) -> Result<Vec<Refresh>, Finding> {
-        self.system.rows_of_all(|| sql::refreshes(views)).await
-    }
-
-    fn clue(&self) -> Option<Clue> {
-        self.user.as_ref()?.clue()
-    }
-
-    fn listing(&self, method: &Method, scan: &Scan) -> Option<String> {
-        sql::listing(method, scan)
-    }
-
-    async fn logged_creation(&self, server: &ServerUuid, table: &TableName) -> Result<u64, Finding> {
-        let logged = self
-            .system
-            .logged_at(self.system.endpoint(server).await?, sql::past::logged_creation(table))
-            .await?;
-        Ok(logged.and_then(|mut rows| rows.pop()).map_or(0, |(seconds,)| seconds))
-    }
-
     async fn finished_mutations(
         &self,
         server: &ServerUuid,
         table: &TableName,
     ) -> Result<Vec<Mutation>, Finding> {
         self.system.rows_of(server, sql::finished_mutations(table)).await
+    }
+
+    async fn uncommitted(&self, paths: &[(ServerUuid, String)]) -> Result<Vec<Ends>, Finding> {
+        try_join_all(paths.iter().map(|(server, path)| async move {
+            let lowest = self.system.rows_of(server, sql::uncommitted(path)).await?;
+            Ok(Ends::from_iter(lowest))
+        }))
+        .await
     }
 
     async fn past(
@@ -298,19 +257,14 @@ impl RebuildPort for Servers<'_> {
         Ok(rows.into_iter().map(|(database, table)| TableName { database, table }).collect())
     }
 
-    async fn writers(
-        &self,
-        tables: &[TableName],
-        from_seconds: u64,
-        until_seconds: Option<u64>,
-    ) -> Result<Vec<(Writer, Seen)>, Finding> {
-        self.system.rows_of_all(|| logged::writers(tables, from_seconds, until_seconds)).await
-    }
-
     async fn has_backlog(&self) -> Result<bool, Finding> {
         let ddl = DistributedDdl::new(Arc::clone(&self.connection), Arc::new(now));
         let entries = ddl.backlog(self.connection.cluster()).await;
         Ok(!entries.map_err(|failure| read_failure("the DDL queue", failure))?.is_empty())
+    }
+
+    async fn refreshes(&self, views: &[TableName]) -> Result<Vec<Refresh>, Finding> {
+        self.system.rows_of_all(|| sql::refreshes(views)).await
     }
 
     async fn background_writes(&self, of: &Background) -> Result<Writes, Finding> {
@@ -322,6 +276,26 @@ impl RebuildPort for Servers<'_> {
         let each = try_join_all(reads).await?.into_iter();
         Ok(each.flat_map(|(server, rows)| rows.into_iter().map(move |(id,)| (server.clone(), id))).collect())
     }
+}
+
+impl QueryLog for Servers<'_> {
+    async fn flush_logs(&self) -> Vec<(String, LocalOutcome)> {
+        self.sender().flush_logs().await
+    }
+
+    async fn logs_queries(&self, since_ms: u64) -> Result<bool, Finding> {
+        let recent = self.system.logged::<(String,)>(|| logged::logs_queries(since_ms)).await?;
+        Ok(recent.iter().all(|rows| rows.as_ref().is_some_and(|it| !it.is_empty())))
+    }
+
+    async fn writers(
+        &self,
+        tables: &[TableName],
+        from_seconds: u64,
+        until_seconds: Option<u64>,
+    ) -> Result<Vec<(Writer, Seen)>, Finding> {
+        self.system.rows_of_all(|| logged::writers(tables, from_seconds, until_seconds)).await
+    }
 
     async fn refused_inserts(
         &self,
@@ -332,6 +306,66 @@ impl RebuildPort for Servers<'_> {
         Ok(each.into_iter().flatten().flatten().collect())
     }
 
+    async fn hidden_changes(&self, names: &Names, since_ms: u64) -> Result<Vec<Logged>, Finding> {
+        let each = self.system.logged(|| logged::hidden_changes(&names.target, since_ms)).await?;
+        let logged = |(database, head, verb, ids): (_, _, String, Vec<String>)| Logged {
+            query: RunningQuery { database, head, ..RunningQuery::default() },
+            verb: verb.trim().to_owned(),
+            partitions: ids.into_iter().collect(),
+        };
+        Ok(each.into_iter().flatten().flatten().map(logged).collect())
+    }
+
+    async fn policies_changed(&self, tables: &[TableName], since_ms: u64) -> Result<bool, Finding> {
+        let each = self.system.logged::<(String,)>(|| logged::changes_of_policies(tables, since_ms)).await?;
+        Ok(each.iter().flatten().any(|rows| !rows.is_empty()))
+    }
+
+    async fn logged_creation(&self, server: &ServerUuid, table: &TableName) -> Result<u64, Finding> {
+        let logged = self
+            .system
+            .logged_at(self.system.endpoint(server).await?, sql::past::logged_creation(table))
+            .await?;
+        Ok(logged.and_then(|mut rows| rows.pop()).map_or(0, |(seconds,)| seconds))
+    }
+
+    async fn readers_of_all_replicas(
+        &self,
+        names: &Names,
+        since_ms: u64,
+    ) -> Result<BTreeSet<String>, Finding> {
+        let each = self
+            .system
+            .logged::<(String,)>(|| logged::readers_of_all_replicas(&names.target, since_ms))
+            .await?;
+        Ok(each.into_iter().flatten().flatten().map(|(user,)| user).collect())
+    }
+}
+
+impl Rows for Servers<'_> {
+    fn queries<'a>(
+        &'a self,
+        method: &'a Method,
+        server: &'a ServerUuid,
+        effort: Effort,
+    ) -> impl Queries + 'a {
+        Query { rebuilder: self.rebuilder(), method, server, effort }
+    }
+
+    async fn output(&self, server: &ServerUuid, query: &str) -> Result<Vec<Column>, QueryError> {
+        self.rebuilder().output(server, query).await
+    }
+
+    fn clue(&self) -> Option<Clue> {
+        self.user.as_ref()?.clue()
+    }
+
+    fn listing(&self, method: &Method, scan: &Scan) -> Option<String> {
+        sql::keys::listing(method, scan)
+    }
+}
+
+impl Workloads for Servers<'_> {
     async fn schedulers(&self) -> Result<Vec<Scheduler>, Finding> {
         workload::schedulers(&self.connection, self.user.as_ref()).await
     }
@@ -356,54 +390,21 @@ impl RebuildPort for Servers<'_> {
             other => other,
         }
     }
+}
 
-    async fn uncommitted(&self, paths: &[(ServerUuid, String)]) -> Result<Vec<Ends>, Finding> {
-        try_join_all(paths.iter().map(|(server, path)| async move {
-            let lowest = self.system.rows_of(server, sql::uncommitted(path)).await?;
-            Ok(Ends::from_iter(lowest))
-        }))
-        .await
+impl Statements for Servers<'_> {
+    fn control(&self) -> &(impl ControlTable + Sync) {
+        &self.control
     }
 
-    async fn ask(
-        &self,
-        method: &Method,
-        server: &ServerUuid,
-        question: Question,
-        effort: Effort,
-    ) -> Result<Vec<Tally>, QueryError> {
-        self.rebuilder().ask(method, server, question, effort).await
-    }
-
-    async fn compare(
-        &self,
-        method: &Method,
-        server: &ServerUuid,
-        query: Comparison,
-        effort: Effort,
-    ) -> Result<Vec<Reading>, QueryError> {
-        self.rebuilder().compare(method, server, query, effort).await
+    async fn read_on_first(&self, key: &str) -> Option<(ServerUuid, Option<VersionedRow>)> {
+        let read = self.control.read_at(self.connection.endpoints().first()?, key);
+        tokio::time::timeout(FIRST_SERVER_WAIT, read).await.ok()?
     }
 
     async fn send(&self, orders: &[Order]) -> Vec<LocalOutcome> {
         let sender = self.sender();
         join_all(orders.iter().map(|order| sender.send_allowed(order))).await
-    }
-
-    async fn sleep(&self, ms: u64) {
-        tokio::time::sleep(Duration::from_millis(ms)).await;
-    }
-
-    fn announce(&self, view: &View) {
-        (self.announce)(view);
-    }
-
-    fn shows_the_pause(&self) -> bool {
-        (self.shows_the_pause)()
-    }
-
-    fn is_interrupted(&self) -> bool {
-        (self.is_interrupted)()
     }
 }
 

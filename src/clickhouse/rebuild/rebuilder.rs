@@ -1,22 +1,19 @@
 //! The reads that run as the `rebuildUser`, because they see rows or evaluate an author's expressions.
 
-use super::answers::{OutputRow, ReadingRow, TallyRow};
+use super::answers::OutputRow;
 use super::{description, pinned};
 use crate::clickhouse::rows::Read;
 use crate::clickhouse::sql::Sql;
-use crate::clickhouse::sql::rebuild::{self as sql, merged, rows, sums};
+use crate::clickhouse::sql::rebuild as sql;
 use crate::clickhouse::stack::Stack;
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
 use crate::clickhouse::transport::long::QueryLimits;
 use clickhouse::{RowOwned, RowRead};
-use publication_protocol::driver::rebuild::port::{
-    Comparison, Description, Effort, QUERY_PREFIX, Question, Reading, Tally,
-};
+use publication_protocol::driver::rebuild::port::{Description, Effort, QUERY_PREFIX};
 use publication_protocol::observation::failure::{ReadFailure, Silence};
 use publication_protocol::observation::rebuild::Both;
 use publication_protocol::rebuild::chunks::threads::Allowance;
-use publication_protocol::rebuild::method::Method;
 use publication_protocol::rebuild::table::column::Column;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::types::identity::{Names, ServerUuid};
@@ -29,6 +26,7 @@ pub(super) const LONG: Duration = Duration::from_secs(7 * 86_400);
 /// A read of settings needs no longer.
 const SHORT: Duration = Duration::from_secs(10);
 
+#[derive(Clone, Copy)]
 pub(super) struct Rebuilder<'a> {
     /// The operator's connection finds the servers, and reads their system tables.
     pub(super) connection: &'a Connection,
@@ -37,62 +35,6 @@ pub(super) struct Rebuilder<'a> {
 }
 
 impl Rebuilder<'_> {
-    pub(super) async fn ask(
-        &self,
-        method: &Method,
-        server: &ServerUuid,
-        question: Question,
-        effort: Effort,
-    ) -> Result<Vec<Tally>, QueryError> {
-        let endpoint = self.connection.endpoint_of(server).await.ok_or(QueryError::NoAnswer)?;
-        let mut more = match &question {
-            Question::Trial(_) | Question::Call(_) => pinned::DETERMINISTIC.to_vec(),
-            // With one thread, aggregates get their rows in the same order each time.
-            Question::InZone { zone, .. } => vec![("session_timezone", zone.as_str()), ("max_threads", "1")],
-            // Parts get their deadlines in the server's time zone.
-            Question::Expired { .. } => vec![("session_timezone", "")],
-            _ => Vec::new(),
-        };
-        let reads_deleted_rows = method.skips_deleted_rows || method.has_uncompared_source();
-        if reads_deleted_rows && !matches!(question, Question::Trial(_) | Question::Call(_)) {
-            more.push(pinned::WITH_SETTINGS);
-        }
-        let query = rows::ask(method, server, &question);
-        more.extend(pinned::of_method(method, server));
-        let rows = self.read_rows::<TallyRow>(endpoint, &query, method.threads, effort, &more).await;
-        Ok(rows.map_err(query_error)?.into_iter().map(Tally::from).collect())
-    }
-
-    pub(super) async fn compare(
-        &self,
-        method: &Method,
-        server: &ServerUuid,
-        query: Comparison,
-        effort: Effort,
-    ) -> Result<Vec<Reading>, QueryError> {
-        let endpoint = self.connection.endpoint_of(server).await.ok_or(QueryError::NoAnswer)?;
-        let mut more = [vec![pinned::WITH_SETTINGS], pinned::of_method(method, server)].concat();
-        let query = match &query {
-            Comparison::Parts { of_candidate, names, offsets, started_seconds } => sums::of_parts(
-                method,
-                server,
-                *of_candidate,
-                names,
-                sums::Rows::Visible(offsets.as_ref()),
-                *started_seconds,
-            ),
-            Comparison::Masked { of_candidate, names, started_seconds } => {
-                sums::of_parts(method, server, *of_candidate, names, sums::Rows::Masked, *started_seconds)
-            }
-            Comparison::Merged(merging) => {
-                more.push(pinned::MERGING);
-                merged::compare(method, merging)
-            }
-        };
-        let rows = self.read_rows::<ReadingRow>(endpoint, &query, method.threads, effort, &more).await;
-        Ok(rows.map_err(query_error)?.into_iter().map(Reading::from).collect())
-    }
-
     pub(super) async fn output(&self, server: &ServerUuid, query: &str) -> Result<Vec<Column>, QueryError> {
         let endpoint = self.connection.endpoint_of(server).await.ok_or(QueryError::NoAnswer)?;
         let user = self.user.ok_or(query_error(ReadFailure::Credentials))?;
@@ -141,10 +83,7 @@ impl Rebuilder<'_> {
                     Stack::read(self.connection, endpoint, &[sql::counted_patch_rows(name)]).await?;
                 let (patch_rows,) = stack.rows()?.pop().unwrap_or_default();
                 let (query, unmasked) = (sql::hidden_rows(name, patch_rows), [("apply_deleted_mask", "0")]);
-                if self
-                    .read_rows::<TallyRow>(endpoint, &query, 0, Effort::default(), &unmasked)
-                    .await?
-                    .is_empty()
+                if self.read_rows::<u64>(endpoint, &query, 0, Effort::default(), &unmasked).await?.is_empty()
                 {
                     hides_rows = false;
                     break;
@@ -159,12 +98,11 @@ impl Rebuilder<'_> {
     async fn allowance_at(&self, endpoint: &Endpoint) -> Option<Allowance> {
         let (limits, (name, value)) = (QueryLimits { time: SHORT, memory_bytes: 0 }, pinned::WITH_SETTINGS);
         let (user, query) = (self.user?, sql::allowance());
-        let rows: Vec<TallyRow> =
-            user.read_long(endpoint, &query, limits, vec![(name, value.to_owned())]).await.ok()?;
-        Some(description::allowance(&Vec::from_iter(rows.into_iter().map(Tally::from)), self.memory_bytes))
+        let rows = user.read_long(endpoint, &query, limits, vec![(name, value.to_owned())]).await.ok()?;
+        Some(description::allowance(&rows, self.memory_bytes))
     }
 
-    async fn read_rows<T: RowOwned + RowRead + Read>(
+    pub(super) async fn read_rows<T: RowOwned + RowRead + Read>(
         &self,
         endpoint: &Endpoint,
         query: &Sql,

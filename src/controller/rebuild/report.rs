@@ -7,7 +7,7 @@ use crate::controller::log;
 use crate::environment::{kube_now, now};
 use kube::ResourceExt;
 use kube::runtime::reflector::ObjectRef;
-use publication_protocol::driver::rebuild::port::RebuildPort;
+use publication_protocol::driver::rebuild::port::Tables;
 use publication_protocol::driver::rebuild::{Report, View};
 use publication_protocol::observation::rebuild::SnapshotRequest;
 use publication_protocol::record::rebuild::Stage;

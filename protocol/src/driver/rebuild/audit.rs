@@ -3,7 +3,7 @@
 use super::compare::{Batch, Comparer, limit};
 use super::failure::refused;
 use super::pair::sync;
-use super::port::{Effort, Question, RebuildPort};
+use super::port::{CountOf, Effort, Queries, RebuildPorts, Rows, Statements, Tables};
 use super::query_log::{Doubt, hidden_changes};
 use super::reader::Reader;
 use super::run::Run;
@@ -31,7 +31,7 @@ enum Verdict {
 
 /// Gives the record its ending.
 pub(super) async fn audit(
-    run: &mut Run<'_, impl RebuildPort>,
+    run: &mut Run<'_, impl RebuildPorts>,
     comparer: &mut Comparer,
     before: &TableSnapshot,
 ) -> Step<()> {
@@ -96,7 +96,7 @@ pub(super) async fn audit(
 
 /// Says where the UPDATEs and DELETEs begin that the user has to repeat. It leaves out their commands, which may have row values.
 async fn late_mutations(
-    port: &impl RebuildPort,
+    port: &impl Tables,
     copied: &Group,
     server: &Server,
     table: &Table,
@@ -115,7 +115,7 @@ async fn late_mutations(
 
 /// What both tables take on disk now, with the rows that were copied in the pause. A failed read must not keep the rebuild from ending.
 async fn sizes(
-    run: &Run<'_, impl RebuildPort>,
+    run: &Run<'_, impl Tables>,
     old_table: &str,
     tables: &[(&Server, &Table)],
 ) -> Option<Both<u64>> {
@@ -141,12 +141,15 @@ fn swapped(names: &Names, old_table: &str) -> Names {
 }
 
 /// Y-18: it gives `None` if a query fails, because the figure must not keep the rebuild from ending.
-async fn rows_left_behind(run: &Run<'_, impl RebuildPort>, tables: &[(&Server, &Table)]) -> Option<u64> {
+async fn rows_left_behind(
+    run: &Run<'_, impl Statements + Rows>,
+    tables: &[(&Server, &Table)],
+) -> Option<u64> {
     let mut rows = 0;
     for group in &run.record.groups {
         let (server, table) = first_of(group, tables)?;
         let method = &method_after_the_switch(run, server, table).await.ok()??;
-        rows += Reader { port: run.port, method, server }.ask(Question::LeftBehind).await.ok()?.pop()?.rows;
+        rows += Reader { port: run.port, method, server }.ask().count(CountOf::LeftBehind).await.ok()?;
     }
     Some(rows)
 }
@@ -158,7 +161,7 @@ fn old_tables<'a>(record: &Rebuild, snapshot: &'a TableSnapshot) -> Vec<(&'a Ser
 }
 
 async fn judge(
-    run: &Run<'_, impl RebuildPort>,
+    run: &Run<'_, impl Statements + Rows>,
     comparer: &mut Comparer,
     group: usize,
     replicas: &[(&Server, &Table)],
@@ -220,7 +223,7 @@ async fn judge(
 
 /// The method of the copy, with the names that the tables have now. There is none if one of them has been altered.
 async fn method_after_the_switch(
-    run: &Run<'_, impl RebuildPort>,
+    run: &Run<'_, impl Tables>,
     server: &Server,
     old: &Table,
 ) -> Step<Option<Method>> {

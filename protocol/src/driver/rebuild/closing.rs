@@ -1,7 +1,7 @@
 //! Y-17: closes the writers' workload before a pause, so that their inserts wait and are not refused.
 
 use super::failure::done;
-use super::port::RebuildPort;
+use super::port::RebuildPorts;
 use super::run::Run;
 use super::settings::set_rates;
 use super::stop::{POLL_MS, Step, waits, within};
@@ -27,7 +27,7 @@ pub(super) struct Closing<'a, P> {
     obstacle: Option<Occupant>,
 }
 
-impl<'a, P: RebuildPort> Closing<'a, P> {
+impl<'a, P: RebuildPorts> Closing<'a, P> {
     pub(super) fn new(port: &'a P, name: &'a str, servers: &'a [Server]) -> Self {
         Self { port, name, servers, obstacle: None }
     }

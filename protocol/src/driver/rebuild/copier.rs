@@ -1,7 +1,7 @@
 //! Y-2, Y-3: the replica that copies the rows of its group, and the check that its tables are still the recorded ones.
 
 use super::pair::{Pair, sync_all};
-use super::port::RebuildPort;
+use super::port::{Statements, Tables};
 use super::run::Run;
 use super::stop::{Step, Stop};
 use crate::admission::inventory;
@@ -92,13 +92,13 @@ pub(super) fn changed(rule: Rule, what: &str) -> Stop {
 }
 
 /// Reads which shard each server belongs to. The publication's admission judges `internal_replication`.
-pub(super) async fn members(port: &impl RebuildPort, names: &Names) -> Result<Inventory, Finding> {
+pub(super) async fn members(port: &impl Tables, names: &Names) -> Result<Inventory, Finding> {
     inventory(&names.cluster, true, &port.catalog().members(&admission_ask(names)).await)
 }
 
 /// Y-21: gives each server's shard, and the rows that the snapshot shows of its target.
 pub(super) async fn copies(
-    port: &impl RebuildPort,
+    port: &impl Tables,
     names: &Names,
     snapshot: &TableSnapshot,
 ) -> Result<Copies, Finding> {
@@ -110,7 +110,7 @@ pub(super) async fn copies(
 }
 
 /// Gives each copier the lowest block that an insert has not committed yet, in each partition of its sources.
-pub(super) async fn uncommitted(run: &Run<'_, impl RebuildPort>, copiers: &[Copier<'_>]) -> Step<Vec<Ends>> {
+pub(super) async fn uncommitted(run: &Run<'_, impl Tables>, copiers: &[Copier<'_>]) -> Step<Vec<Ends>> {
     let mut paths = Vec::new();
     let mut owners = Vec::new();
     for (at, Copier { server, tables, .. }) in copiers.iter().enumerate() {
@@ -131,7 +131,7 @@ pub(super) async fn uncommitted(run: &Run<'_, impl RebuildPort>, copiers: &[Copi
 /// Says for each copier where the sources of the views end, once it has fetched every committed row.
 /// It leaves out the sources that may have tails, because only a pause copies all of those.
 pub(super) async fn ends_of_views(
-    run: &Run<'_, impl RebuildPort>,
+    run: &Run<'_, impl Statements>,
     method: &Method,
     copiers: &[Copier<'_>],
 ) -> Step<Vec<Ends>> {

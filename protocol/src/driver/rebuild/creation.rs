@@ -2,7 +2,7 @@
 
 use super::failure::{done, refused, result_of};
 use super::pair::{Pair, table_on};
-use super::port::{NewTable, Question, RebuildPort, Statement};
+use super::port::{NewTable, Queries, Rows, Statement, Statements, Tables, TextOf};
 use super::reader::{NOT_DETERMINISTIC, Reader};
 use super::request::Request;
 use super::run::Run;
@@ -35,7 +35,7 @@ const SEE_THE_LOG: &str =
 
 /// Decides what to create, or refuses the definition. It only reads.
 pub(super) async fn prepare(
-    port: &impl RebuildPort,
+    port: &(impl Tables + Rows),
     request: &Request,
     redesign: &Redesign,
 ) -> Result<Creation, Finding> {
@@ -52,17 +52,16 @@ pub(super) async fn prepare(
     check_request(request, &snapshot, target)?;
     let old = shape_of(&target.create_query)?;
     let draft = redesign.draft(&old, &request.dropped_columns).map_err(Refusal::finding)?;
-    let printed = reader.ask(Question::Formatted(draft.clone())).await.map_err(|error| {
-        match reader.refused(error) {
-            why if why.code != ErrorCode::CapabilityMissing => why,
-            _ => wrong(format!(
-                "ClickHouse cannot parse it as one CREATE TABLE: {error}; {}",
-                hint(port, redesign, &draft)
-            )),
-        }
+    let printed = reader.ask().text(TextOf::Formatted(draft.clone())).await.map_err(|error| match reader
+        .refused(error)
+    {
+        why if why.code != ErrorCode::CapabilityMissing => why,
+        _ => wrong(format!(
+            "ClickHouse cannot parse it as one CREATE TABLE: {error}; {}",
+            hint(port, redesign, &draft)
+        )),
     })?;
-    let printed = String::from_iter(printed.into_iter().map(|it| it.partition));
-    let mut new = redesign.shape(&printed).map_err(Refusal::finding)?;
+    let mut new = redesign.shape(&printed.unwrap_or_default()).map_err(Refusal::finding)?;
 
     check_origin(redesign, &new, target).map_err(Refusal::finding)?;
     check_keys(&new).map_err(wrong)?;
@@ -105,13 +104,13 @@ pub(super) async fn prepare(
 }
 
 /// Says where the server has found the mistake, or else how to find out.
-fn hint(port: &impl RebuildPort, redesign: &Redesign, draft: &str) -> String {
+fn hint(port: &impl Rows, redesign: &Redesign, draft: &str) -> String {
     port.clue().and_then(|it| it.explain(redesign, draft)).unwrap_or_else(|| SEE_THE_LOG.to_owned())
 }
 
 /// If only one of the definitions names the policy that the target has by default, the new one follows the target's.
 async fn follow_storage_policy(
-    reader: &Reader<'_, impl RebuildPort>,
+    reader: &Reader<'_, impl Rows>,
     target: &Table,
     old: &Shape,
     new: &mut Shape,
@@ -121,10 +120,11 @@ async fn follow_storage_policy(
         (Some(own), None) if own == "'default'" => new.add_setting(POLICY, own),
         (None, Some(named)) => {
             let used = reader
-                .ask(Question::StoragePolicy(target.name.clone()))
+                .ask()
+                .text(TextOf::StoragePolicy(target.name.clone()))
                 .await
                 .map_err(|it| reader.refused(it))?;
-            if used.iter().any(|it| literal(&it.partition) == *named) {
+            if used.is_some_and(|it| literal(&it) == *named) {
                 new.remove_setting(POLICY);
             }
         }
@@ -153,7 +153,7 @@ fn check_request(request: &Request, snapshot: &TableSnapshot, target: &Table) ->
     }
 }
 
-async fn definitions(port: &impl RebuildPort, names: &Names) -> Result<TableSnapshot, Finding> {
+async fn definitions(port: &impl Tables, names: &Names) -> Result<TableSnapshot, Finding> {
     port.snapshot(&SnapshotRequest::without_parts(names, Vec::new())).await.whole()
 }
 
@@ -166,7 +166,7 @@ fn candidate(names: &Names) -> TableName {
 }
 
 /// Sends the CREATE to each server that lacks the table. Once all have it, this says whether there is anything to rebuild.
-pub(super) async fn create(run: &mut Run<'_, impl RebuildPort>, creation: &Creation) -> Step<bool> {
+pub(super) async fn create(run: &mut Run<'_, impl Statements + Rows>, creation: &Creation) -> Step<bool> {
     let (request, table) = (run.request, candidate(&run.request.names));
     let snapshot = definitions(run.port, &request.names).await?;
     let mut lacking = targets(&request.names, &snapshot)?;
@@ -215,7 +215,7 @@ fn new_table(name: &TableName, creation: &Creation, target: &Table) -> Result<Ne
     })
 }
 
-fn not_created(port: &impl RebuildPort, request: &Request, server: &Server, error: QueryError) -> Stop {
+fn not_created(port: &impl Rows, request: &Request, server: &Server, error: QueryError) -> Stop {
     let why = refused("the CREATE of the candidate", &server.label, error);
     match (why.code, &request.definition) {
         (ErrorCode::AccessDenied, _) if request.flow.origin.unites_copies() => Stop::Wait(why.remedied(
@@ -239,7 +239,7 @@ fn not_created(port: &impl RebuildPort, request: &Request, server: &Server, erro
     }
 }
 
-async fn has_work(run: &Run<'_, impl RebuildPort>, pairs: &[Pair<'_>]) -> Step<bool> {
+async fn has_work(run: &Run<'_, impl Statements>, pairs: &[Pair<'_>]) -> Step<bool> {
     let mut differs = false;
     for Pair { server, tables } in pairs {
         if !is_own(&run.record, tables.new) {
@@ -289,7 +289,7 @@ pub(super) fn holders<'a>(record: &Rebuild, snapshot: &'a TableSnapshot) -> Vec<
 }
 
 /// Sends the DROP to these servers.
-pub(super) async fn drop_on(run: &Run<'_, impl RebuildPort>, servers: &[&Server]) -> Step<()> {
+pub(super) async fn drop_on(run: &Run<'_, impl Statements>, servers: &[&Server]) -> Step<()> {
     let order = |it: &&Server| run.journal.order(&it.uuid, Statement::Drop(candidate(&run.record.names)));
     for (server, outcome) in servers.iter().zip(run.journal.send(servers.iter().map(order).collect()).await?)
     {

@@ -1,6 +1,6 @@
 //! Y-1: all copiers must have the same contents in the dictionaries that `spec.columns` reads, for as long as rows are copied.
 
-use super::port::{Question, RebuildPort};
+use super::port::{ChecksumOf, Queries, Rows, Tables};
 use super::reader::Reader;
 use crate::observation::rebuild::Server;
 use crate::rebuild::candidate::dictionaries::has_contents;
@@ -31,7 +31,7 @@ impl Dictionaries {
     /// Gives a hash of all contents on each of these servers. There is one hash if they agree.
     pub(super) async fn hashes(
         &mut self,
-        port: &impl RebuildPort,
+        port: &(impl Tables + Rows),
         method: &Method,
         servers: &[&Server],
     ) -> Result<BTreeSet<u64>, Finding> {
@@ -50,18 +50,17 @@ impl Dictionaries {
 
     async fn hash(
         &mut self,
-        reader: &Reader<'_, impl RebuildPort>,
+        reader: &Reader<'_, impl Tables + Rows>,
         name: &TableName,
     ) -> Result<u64, Finding> {
         let (key, load) = ((reader.server.uuid.clone(), name.clone()), last_load(reader, name).await?);
         if let Some(known) = self.known.get(&key).filter(|it| it.load == load) {
             return Ok(known.contents);
         }
-        let answer = reader.ask(Question::Dictionary(name.clone())).await;
+        let answer = reader.ask().checksum(ChecksumOf::Dictionary(name.clone())).await;
         // A server shows the layout only once a query has loaded the dictionary.
         last_load(reader, name).await?;
-        let answer = answer.map_err(|error| reader.refused(error).remedied(GRANTS))?;
-        let contents = answer.first().map_or(0, |it| it.hash);
+        let contents = answer.map_err(|error| reader.refused(error).remedied(GRANTS))?.total.hash;
         self.known.insert(key, Hashed { load, contents });
         Ok(contents)
     }
@@ -76,7 +75,7 @@ pub(super) fn check_agreement(hashes: &BTreeSet<u64>) -> Result<(), Finding> {
     Err(Rule::Y1.blocks(ErrorCode::IdentityDrift, message))
 }
 
-async fn last_load(reader: &Reader<'_, impl RebuildPort>, name: &TableName) -> Result<u64, Finding> {
+async fn last_load(reader: &Reader<'_, impl Tables>, name: &TableName) -> Result<u64, Finding> {
     let why = match reader.port.dictionary(&reader.server.uuid, name).await? {
         Some(it) if it.layout.is_empty() || has_contents(&it.layout) => return Ok(it.load),
         Some(it) => format!(

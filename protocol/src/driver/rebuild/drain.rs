@@ -1,7 +1,7 @@
 //! Y-4: waits for the writes that are under way. ClickHouse checks the pause only when one starts.
 
 use super::failure::done;
-use super::port::{Background, RebuildPort, Statement, Writes};
+use super::port::{Background, Statement, Statements, Tables, Writes};
 use super::run::Run;
 use super::stop::{POLL_MS, Step, waits};
 use super::survey::Survey;
@@ -15,7 +15,7 @@ use crate::types::rule::Rule;
 const POLL_MS_MAX: u64 = 200;
 
 /// The running writes that can add rows to the target.
-pub(super) async fn writes(run: &Run<'_, impl RebuildPort>, background: &Background) -> Step<Writes> {
+pub(super) async fn writes(run: &Run<'_, impl Tables>, background: &Background) -> Step<Writes> {
     let mut all = run.port.background_writes(background).await?;
     let activity = run.port.catalog().activity().await;
     read_failures(&activity.failures).map_or(Ok(()), Err)?;
@@ -28,7 +28,7 @@ pub(super) async fn writes(run: &Run<'_, impl RebuildPort>, background: &Backgro
 }
 
 /// Returns when those that are running now have ended.
-pub(super) async fn drain(run: &Run<'_, impl RebuildPort>, background: &Background) -> Step<()> {
+pub(super) async fn drain(run: &Run<'_, impl Tables>, background: &Background) -> Step<()> {
     let mut running = writes(run, background).await?;
     let mut poll_ms = POLL_MS;
     while !running.is_empty() {
@@ -40,7 +40,7 @@ pub(super) async fn drain(run: &Run<'_, impl RebuildPort>, background: &Backgrou
 }
 
 /// Y-12: a result that is still queued at the switch would reach the new table, which has it already. The sources must be paused.
-pub(super) async fn deliver_results(run: &mut Run<'_, impl RebuildPort>, survey: &Survey) -> Step<()> {
+pub(super) async fn deliver_results(run: &mut Run<'_, impl Statements>, survey: &Survey) -> Step<()> {
     let queues = Vec::from_iter(survey.flow.origin.routes().iter().filter_map(|it| it.through.as_ref()));
     if queues.is_empty() {
         return Ok(());
@@ -58,7 +58,7 @@ pub(super) async fn deliver_results(run: &mut Run<'_, impl RebuildPort>, survey:
 
 /// Flushes the Distributed tables of a backfill's views, and all that lead to the target of a rebalance.
 /// Y-14: an insert that was queued before the shards changed would reach the wrong one after the switch.
-pub(super) async fn send_queued_inserts(run: &mut Run<'_, impl RebuildPort>, survey: &Survey) -> Step<()> {
+pub(super) async fn send_queued_inserts(run: &mut Run<'_, impl Statements>, survey: &Survey) -> Step<()> {
     let is_due = |name: &TableName| {
         (survey.flow.destination.crosses_shards() && survey.holding.contains(name))
             || survey.flow.origin.routes().iter().any(|it| it.through.as_ref() == Some(name))

@@ -1,6 +1,6 @@
 //! Y-7: whether the publication of a rebuild has sent its EXCHANGE, and how the rebuild keeps it from doing so.
 
-use super::port::RebuildPort;
+use super::port::Statements;
 use super::run::Run;
 use super::stop::Step;
 use crate::driver::cas;
@@ -25,7 +25,7 @@ pub(super) enum Fate {
 }
 
 /// Also gives the target's record, if the publication holds it as `Prepared`.
-pub(super) async fn read_fate(run: &Run<'_, impl RebuildPort>) -> Step<(Fate, Option<FullSlot>)> {
+pub(super) async fn read_fate(run: &Run<'_, impl Statements>) -> Step<(Fate, Option<FullSlot>)> {
     if matches!(run.record.ending, Some(Ending::Switched { .. })) {
         return Ok((Fate::Switched, None));
     }
@@ -54,7 +54,7 @@ pub(super) async fn read_fate(run: &Run<'_, impl RebuildPort>) -> Step<(Fate, Op
 }
 
 /// Y-7: the record no longer says `Sealed`, so only a publication that is `Prepared` already could still dispatch.
-pub(super) async fn fence(run: &Run<'_, impl RebuildPort>) -> Step<Fate> {
+pub(super) async fn fence(run: &Run<'_, impl Statements>) -> Step<Fate> {
     let (fate, prepared) = read_fate(run).await?;
     if let Some(slot) = prepared {
         let now = run.port.now();

@@ -1,6 +1,6 @@
 //! Reads and writes a rebuild's record by CAS (C-2, C-3), and sends the statements that a write allows.
 
-use super::port::{Order, QUERY_PREFIX, RebuildPort, Statement};
+use super::port::{Order, QUERY_PREFIX, Statement, Statements};
 use super::request::Request;
 use super::stop::{Step, Stop};
 use crate::authority::Mutation;
@@ -28,7 +28,7 @@ pub(super) struct Journal<'a, P> {
     written_ms: Option<u64>,
 }
 
-impl<'a, P: RebuildPort> Journal<'a, P> {
+impl<'a, P: Statements> Journal<'a, P> {
     /// On the first server that can read the record.
     pub(super) async fn open(port: &'a P, request: &Request) -> Step<Self> {
         let key = rebuild_key(request.root, &request.names);

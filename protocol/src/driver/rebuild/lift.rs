@@ -6,7 +6,7 @@ use super::creation;
 use super::drain::writes;
 use super::fate::{Fate, fence, read_fate};
 use super::opening::Opening;
-use super::port::{Background, RebuildPort, Statement, Writes};
+use super::port::{Background, RebuildPorts, Statement, Writes};
 use super::restoring::Restoring;
 use super::run::Run;
 use super::settings::{Change, alter, set_rates};
@@ -51,7 +51,7 @@ enum Progress {
     Waits(&'static str),
 }
 
-impl<P: RebuildPort> Lifting<'_, '_, P> {
+impl<P: RebuildPorts> Lifting<'_, '_, P> {
     /// Returns when no table is paused, and when all settings are restored if the rebuild has an ending.
     pub(super) async fn finish(mut self) -> Step<()> {
         if !matches!(self.run.record.stage, Stage::Lifting | Stage::Ended) {

@@ -109,7 +109,7 @@ use crate::types::rule::Rule;
 use copy::CopyState;
 use journal::Journal;
 use lift::Lifting;
-use port::{RebuildPort, Writes};
+use port::{RebuildPorts, Writes};
 use run::Run;
 use steps::Steps;
 use stop::{IDLE_MS, RETRY_MS, Step, Stop};
@@ -144,7 +144,7 @@ pub enum Report {
 }
 
 /// Runs one pass. Dropping the future is as safe as a crash.
-pub async fn pass(port: &impl RebuildPort, request: &Request, memory: &mut Memory) -> Report {
+pub async fn pass(port: &impl RebuildPorts, request: &Request, memory: &mut Memory) -> Report {
     (memory.view.is_suspended, memory.view.is_proving) = (false, false);
     match with_record(port, request, memory).await {
         Ok(report) => report,
@@ -168,7 +168,7 @@ pub fn ignored_replicate() -> Finding {
     Rule::Y21.blocks(ErrorCode::SpecInvalid, message)
 }
 
-async fn with_record<P: RebuildPort>(port: &P, request: &Request, memory: &mut Memory) -> Step<Report> {
+async fn with_record<P: RebuildPorts>(port: &P, request: &Request, memory: &mut Memory) -> Step<Report> {
     let journal = Journal::open(port, request).await?;
     let (record, is_new) = match journal.stored()? {
         Some(own) if own.owner.uid == request.owner.uid => (own, false),

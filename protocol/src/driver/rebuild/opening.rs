@@ -1,6 +1,6 @@
 //! Y-17: on which servers the writers' workload may be opened again.
 
-use super::port::RebuildPort;
+use super::port::{Statements, Workloads};
 use super::run::Run;
 use super::stop::Step;
 use crate::observation::rebuild::{Server, SnapshotRequest, TableSnapshot};
@@ -20,7 +20,10 @@ pub(super) struct Opening<'s> {
 }
 
 impl<'s> Opening<'s> {
-    pub(super) async fn read(run: &Run<'_, impl RebuildPort>, snapshot: &'s TableSnapshot) -> Step<Self> {
+    pub(super) async fn read(
+        run: &Run<'_, impl Statements + Workloads>,
+        snapshot: &'s TableSnapshot,
+    ) -> Step<Self> {
         let mut tables = run.record.feeding_levels().concat();
         tables.push(SnapshotRequest::of(&run.record.names).target);
         let is_paused =

@@ -1,7 +1,7 @@
 //! The two tables of a rebuild on one server, and how to wait until replicas have all their rows.
 
 use super::failure::done;
-use super::port::RebuildPort;
+use super::port::Tables;
 use super::stop::waits;
 use crate::authority::local::{LocalOutcome, SyncAsk};
 use crate::driver::ports::Catalog;
@@ -130,7 +130,7 @@ pub(super) fn table_on<'a>(server: &'a Server, names: &Names, name: &str) -> Res
 }
 
 /// Waits until these replicas have all that is committed.
-pub(super) async fn sync(port: &impl RebuildPort, mut tables: Vec<(&Server, &Table)>) -> Result<(), Finding> {
+pub(super) async fn sync(port: &impl Tables, mut tables: Vec<(&Server, &Table)>) -> Result<(), Finding> {
     tables.retain(|(_, table)| table.keeper_path.is_some());
     let asks = tables.iter().map(|(server, table)| SyncAsk {
         server: server.uuid.clone(),
@@ -154,7 +154,7 @@ pub(super) async fn sync(port: &impl RebuildPort, mut tables: Vec<(&Server, &Tab
 }
 
 pub(super) async fn sync_all(
-    port: &impl RebuildPort,
+    port: &impl Tables,
     record: &Rebuild,
     pairs: &[Pair<'_>],
 ) -> Result<(), Finding> {

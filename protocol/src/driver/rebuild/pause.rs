@@ -6,7 +6,7 @@ use super::copy::{CopyState, RoundEnd, is_comparable};
 use super::drain::{deliver_results, drain};
 use super::fate::{Fate, read_fate};
 use super::pair::{Pair, sync, sync_all};
-use super::port::RebuildPort;
+use super::port::{Process, RebuildPorts, Statements};
 use super::run::Run;
 use super::settings;
 use super::settings::Change;
@@ -39,7 +39,7 @@ fn levels(record: &Rebuild) -> Vec<Vec<TableName>> {
 }
 
 /// Records the pause. From here on the caller must lift it.
-pub(super) async fn begin(run: &mut Run<'_, impl RebuildPort>, survey: &Survey) -> Step<()> {
+pub(super) async fn begin(run: &mut Run<'_, impl Statements>, survey: &Survey) -> Step<()> {
     let (turn, other) = run.journal.turn().await?;
     if let Some(Owner { namespace, name, .. }) = other.map(|it| it.owner) {
         return Err(waits(Rule::Y4, format!("waiting for the pause of rebuild {namespace}/{name}")).into());
@@ -69,7 +69,7 @@ pub(super) async fn begin(run: &mut Run<'_, impl RebuildPort>, survey: &Survey) 
 }
 
 /// If the operator dies in the pause, only the status tells people why inserts fail.
-async fn wait_until_shown(port: &impl RebuildPort) -> Step<()> {
+async fn wait_until_shown(port: &impl Process) -> Step<()> {
     let shown = async {
         while !port.shows_the_pause() {
             port.sleep(POLL_MS).await;
@@ -89,7 +89,7 @@ pub(super) struct Switch<'a, 'r, P> {
     pub(super) doing: &'static str,
 }
 
-impl<P: RebuildPort> Switch<'_, '_, P> {
+impl<P: RebuildPorts> Switch<'_, '_, P> {
     /// Pauses the tables, copies the remainder, seals the record, and returns when the publication has sent its EXCHANGE.
     pub(super) async fn until_dispatched(&mut self) -> Step<()> {
         let (port, survey) = (self.run.port, self.survey);

@@ -1,7 +1,7 @@
 //! Y-8, Y-9: what only the servers' query logs show. A busy server logs millions of rows an hour, so no read repeats an earlier one.
 
 use super::failure::done;
-use super::port::{Logged, RebuildPort};
+use super::port::{Logged, QueryLog, Tables};
 use crate::admission::activity::{Inlets, altered};
 use crate::driver::ports::Catalog;
 use crate::observation::rebuild::{SnapshotRequest, TableSnapshot};
@@ -23,7 +23,7 @@ const SPAN_SECONDS_MIN: u64 = 60;
 const WRITERS_MAX: usize = 4_000;
 
 /// A server keeps its last seconds of queries in memory.
-pub(super) async fn flush(port: &impl RebuildPort) -> Result<(), Finding> {
+pub(super) async fn flush(port: &impl QueryLog) -> Result<(), Finding> {
     let outcomes = port.flush_logs().await;
     outcomes.into_iter().try_for_each(|(server, outcome)| done("SYSTEM FLUSH LOGS", &server, outcome))
 }
@@ -42,7 +42,7 @@ impl SurveyedLogs {
     /// The inserts of the last hour that name one of the tables, unless a server logs no queries.
     pub(super) async fn writers(
         &mut self,
-        port: &impl RebuildPort,
+        port: &impl QueryLog,
         tables: Vec<TableName>,
         now_seconds: u64,
     ) -> Result<Option<Vec<Writer>>, Finding> {
@@ -116,7 +116,7 @@ impl Refused {
     /// Adds those that the pauses have refused since.
     pub(super) async fn until_now(
         &self,
-        port: &impl RebuildPort,
+        port: &(impl Tables + QueryLog),
         record: &Rebuild,
     ) -> Result<BTreeMap<String, u64>, Finding> {
         flush(port).await?;
@@ -149,7 +149,7 @@ pub(super) enum Doubt {
 
 /// Finds the statements since this time whose effect a merge can hide from `system.parts`.
 pub(super) async fn hidden_changes(
-    port: &impl RebuildPort,
+    port: &impl QueryLog,
     record: &Rebuild,
     snapshot: &TableSnapshot,
     since_ms: u64,

@@ -1,7 +1,7 @@
 //! Y-1, Y-12: the queries that the `rebuildUser` runs on one server.
 
 use super::failure::{Failure, refused};
-use super::port::{Comparison, Effort, Question, Reading, RebuildPort, Reply, Tally};
+use super::port::{Checksum, ChecksumOf, Comparison, Effort, Queries, Reading, Reply, Rows, Sought};
 use crate::observation::rebuild::Server;
 use crate::rebuild::candidate::dictionaries::is_lookup;
 use crate::rebuild::candidate::mapping::{Inserted, Source, invalid_expression};
@@ -34,18 +34,27 @@ pub(super) struct Reader<'a, P> {
     pub(super) server: &'a Server,
 }
 
-impl<P: RebuildPort> Reader<'_, P> {
-    pub(super) async fn ask(&self, question: Question) -> Result<Vec<Tally>, QueryError> {
-        self.port.ask(self.method, &self.server.uuid, question, Effort::default()).await
+impl<P: Rows> Reader<'_, P> {
+    /// Begins a query that reads little.
+    pub(super) fn ask(&self) -> impl Queries {
+        self.with(Effort::default())
     }
 
-    /// Asks a question that may read many rows, so that the pace of the copy can learn from its failure.
-    pub(super) async fn read(&self, question: Question, effort: Effort) -> Result<Vec<Tally>, Failure> {
-        self.timed(self.port.ask(self.method, &self.server.uuid, question, effort)).await
+    /// Begins a query that may read many rows. With [`Self::timed`], the pace of the copy can learn from its failure.
+    pub(super) fn with(&self, effort: Effort) -> impl Queries {
+        self.port.queries(self.method, &self.server.uuid, effort)
+    }
+
+    pub(super) async fn checksum(&self, of: ChecksumOf, effort: Effort) -> Result<Checksum, Failure> {
+        self.timed(self.with(effort).checksum(of)).await
+    }
+
+    pub(super) async fn finds(&self, sought: Sought, effort: Effort) -> Result<bool, Failure> {
+        self.timed(self.with(effort).finds(sought)).await
     }
 
     pub(super) async fn compare(&self, query: Comparison, effort: Effort) -> Result<Vec<Reading>, Failure> {
-        self.timed(self.port.compare(self.method, &self.server.uuid, query, effort)).await
+        self.timed(self.with(effort).compare(query)).await
     }
 
     /// Gives the keys of each query that groups the rows of these partitions, or of all.
@@ -57,16 +66,13 @@ impl<P: RebuildPort> Reader<'_, P> {
     ) -> Result<Vec<Keys>, Failure> {
         let mut sample: Vec<Border> = Vec::new();
         if grouping.needs_borders() {
-            let (elements, step) = (grouping.elements.clone(), grouping.rows.div_ceil(SAMPLES));
-            let answer = self.read(Question::Borders { elements, partitions, step }, effort).await?;
-            sample.extend(
-                answer.iter().map(|it| it.partition.split_terminator(',').map(str::to_owned).collect()),
-            );
+            let step = grouping.rows.div_ceil(SAMPLES);
+            sample = self.timed(self.with(effort).borders(&grouping.elements, partitions, step)).await?;
         }
         Ok(grouping.divide(&sample))
     }
 
-    async fn timed<T>(&self, answer: impl Reply<T, QueryError>) -> Result<T, Failure> {
+    pub(super) async fn timed<T>(&self, answer: impl Reply<T, QueryError>) -> Result<T, Failure> {
         let begun_ms = self.port.now().boot_ms;
         answer.await.map_err(|error| Failure { error, elapsed_ms: self.port.now().boot_ms - begun_ms })
     }
@@ -77,7 +83,7 @@ impl<P: RebuildPort> Reader<'_, P> {
 
     /// It fails unless this is a deterministic expression over a row of the target.
     pub(super) async fn try_expression(&self, expression: &str) -> Result<(), QueryError> {
-        self.ask(Question::Trial(expression.to_owned())).await?;
+        self.ask().finds(Sought::Trial(expression.to_owned())).await?;
         self.try_without_the_cache(&self.functions_of(expression)).await
     }
 
@@ -99,7 +105,7 @@ impl<P: RebuildPort> Reader<'_, P> {
         // The server checks the grant only when it looks up a row.
         let part = self.server.named(&self.method.mapping.old.name).and_then(|it| it.parts.list.first());
         let chunk = part.map(|it| Chunk::slice(it, it.min_block..it.max_block + 1, 0, 1)).unwrap_or_default();
-        self.ask(Question::Values { expression: expression.to_owned(), chunk }).await?;
+        self.ask().checksum(ChecksumOf::Values { expression: expression.to_owned(), chunk }).await?;
         for function in others {
             match self.try_function(&function).await {
                 // This is a keyword, or a function with a syntax of its own.
@@ -121,18 +127,18 @@ impl<P: RebuildPort> Reader<'_, P> {
 
     /// It fails unless this function is deterministic.
     pub(super) async fn try_function(&self, function: &str) -> Result<(), QueryError> {
-        self.ask(Question::Call(function.to_owned())).await?;
+        self.ask().finds(Sought::Call(function.to_owned())).await?;
         self.try_without_the_cache(&[function.to_owned()]).await
     }
 
     /// A newer server whose query cache has no room lets every function pass, even `now()`. Its list of functions then decides.
     async fn try_without_the_cache(&self, functions: &[String]) -> Result<(), QueryError> {
-        match self.ask(Question::Call("now".to_owned())).await {
+        match self.ask().finds(Sought::Call("now".to_owned())).await {
             Err(NOT_DETERMINISTIC) => return Ok(()),
             answer => answer?,
         };
-        let question = Question::Unsteady(functions.iter().map(|it| it.to_lowercase()).collect());
-        if self.ask(question).await?.is_empty() { Ok(()) } else { Err(NOT_DETERMINISTIC) }
+        let unsteady = Sought::Unsteady(functions.iter().map(|it| it.to_lowercase()).collect());
+        if self.ask().finds(unsteady).await? { Err(NOT_DETERMINISTIC) } else { Ok(()) }
     }
 
     /// Y-12: a view runs in the time zone of each insert, and a stored row does not show that zone. So the view must give this
@@ -143,8 +149,9 @@ impl<P: RebuildPort> Reader<'_, P> {
         effort: Effort,
     ) -> Result<Option<Finding>, Failure> {
         let Some(feed) = self.method.feed().filter(|it| it.zones.len() > 1) else { return Ok(None) };
-        let checksum =
-            |zone: &String| self.read(Question::InZone { chunk: chunk.clone(), zone: zone.clone() }, effort);
+        let checksum = |zone: &String| {
+            self.checksum(ChecksumOf::InZone { chunk: chunk.clone(), zone: zone.clone() }, effort)
+        };
         for _ in 0..ZONE_TRIES {
             let checksums = try_join_all(feed.zones.iter().map(checksum)).await?;
             if checksums.iter().all(|it| *it == checksums[0]) {
@@ -169,8 +176,8 @@ impl<P: RebuildPort> Reader<'_, P> {
         let guarded = (MISFIT..).zip(inserted).find(|(own, _)| error == Code(*own)).map(|(_, column)| column);
         let is_suspect = |it: &&Inserted| !it.is_unchanged() && guarded.is_none_or(|column| column == *it);
         for column in inserted.iter().filter(is_suspect) {
-            let question = Question::Values { expression: column.value(), chunk: chunk.clone() };
-            if let Some(error) = self.ask(question).await.err().filter(|it| it.is_about_a_row()) {
+            let values = ChecksumOf::Values { expression: column.value(), chunk: chunk.clone() };
+            if let Some(error) = self.ask().checksum(values).await.err().filter(|it| it.is_about_a_row()) {
                 return unconverted(column, self.server, error);
             }
         }

@@ -5,7 +5,7 @@ use super::copier::Copier;
 use super::copy::CopyState;
 use super::drain::drain;
 use super::pair::{Pair, sync_all};
-use super::port::{Background, RebuildPort};
+use super::port::{Background, Rows, Statements};
 use super::run::Run;
 use super::stop::{Step, waits, within};
 use super::survey::Survey;
@@ -54,7 +54,7 @@ impl Rehearsal {
     }
 }
 
-pub(super) async fn time_the_drain(run: &Run<'_, impl RebuildPort>, background: &Background) -> Step<u64> {
+pub(super) async fn time_the_drain(run: &Run<'_, impl Statements>, background: &Background) -> Step<u64> {
     let begun_ms = run.now_ms();
     let too_long = if background.consumers.is_empty() {
         "waiting for a long insert into the target"
@@ -68,7 +68,7 @@ pub(super) async fn time_the_drain(run: &Run<'_, impl RebuildPort>, background: 
 
 /// Syncs all replicas, compares the newest parts, and reads what the publication's admission reads.
 pub(super) async fn time_the_seal(
-    run: &mut Run<'_, impl RebuildPort>,
+    run: &mut Run<'_, impl Statements + Rows>,
     comparer: &mut Comparer,
     copy: &mut CopyState,
     survey: &Survey,

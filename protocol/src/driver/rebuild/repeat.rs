@@ -4,7 +4,7 @@
 //! them, because older releases refuse a field that they do not know.
 
 use super::journal::Journal;
-use super::port::RebuildPort;
+use super::port::Statements;
 use super::request::Request;
 use super::stop::{Step, Stop};
 use crate::rebuild::risk::Risk;
@@ -43,7 +43,7 @@ struct Successes {
 }
 
 impl Successes {
-    async fn read(journal: &Journal<'_, impl RebuildPort>, request: &Request) -> Result<Self, Finding> {
+    async fn read(journal: &Journal<'_, impl Statements>, request: &Request) -> Result<Self, Finding> {
         let key = format!("{}:succeeded", rebuild_key(request.root, &request.names));
         let row = journal.read(&key).await?;
         let all = row.as_ref().map_or(Ok(Vec::new()), |it| serde_json::from_str(&it.row.payload));
@@ -54,7 +54,7 @@ impl Successes {
         Ok(Self { key, row, all })
     }
 
-    async fn add(&mut self, journal: &Journal<'_, impl RebuildPort>, success: Success) -> Step<()> {
+    async fn add(&mut self, journal: &Journal<'_, impl Statements>, success: Success) -> Step<()> {
         if self.all.iter().any(|it| it.uid == success.uid) {
             return Ok(());
         }
@@ -71,7 +71,7 @@ impl Successes {
 /// # Errors
 /// It gives the reason to try again, or `None` if a write may have been sent twice (C-4).
 pub async fn remember(
-    port: &impl RebuildPort,
+    port: &impl Statements,
     request: &Request,
     success: Success,
 ) -> Result<(), Option<Finding>> {
@@ -89,7 +89,7 @@ pub async fn remember(
 /// If the last rebuild had this object's name and has switched the table without being listed, it counts as this one. Its
 /// object was gone by then, and the record does not have its spec.
 pub(super) async fn remember_namesake(
-    journal: &Journal<'_, impl RebuildPort>,
+    journal: &Journal<'_, impl Statements>,
     request: &Request,
     last: &Rebuild,
 ) -> Step<()> {
@@ -106,7 +106,7 @@ pub(super) async fn remember_namesake(
 
 /// Gives the reason to fail if the request repeats a rebuild that has succeeded, and could now undo a change or lose rows.
 pub(super) async fn refusal(
-    journal: &Journal<'_, impl RebuildPort>,
+    journal: &Journal<'_, impl Statements>,
     request: &Request,
     changes_the_definition: bool,
 ) -> Result<Option<Finding>, Finding> {

@@ -1,7 +1,7 @@
 //! What all steps of one pass share.
 
 use super::journal::Journal;
-use super::port::RebuildPort;
+use super::port::Statements;
 use super::request::Request;
 use super::stop::Step;
 use super::view::View;
@@ -24,7 +24,7 @@ pub(super) struct Run<'a, P> {
     pub(super) late_until_ms: &'a mut u64,
 }
 
-impl<P: RebuildPort> Run<'_, P> {
+impl<P: Statements> Run<'_, P> {
     pub(super) async fn save(&mut self) -> Step<()> {
         bulk::make_room(&mut self.record);
         self.journal.write(&self.record).await?;

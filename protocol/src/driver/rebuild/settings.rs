@@ -1,7 +1,7 @@
 //! Y-2, Y-4, Y-7: sets the marks, and gives the tables and the writers' workload their own settings back.
 
 use super::failure::done;
-use super::port::{Order, RebuildPort, Statement};
+use super::port::{Order, Statement, Statements};
 use super::run::Run;
 use super::stop::Step;
 use crate::authority::local::LocalOutcome;
@@ -26,7 +26,7 @@ pub(super) struct Change<'a> {
 
 /// Gives each of these tables the mark, or else its own value of that setting. It is true if any of them had to be altered.
 pub(super) async fn set(
-    run: &mut Run<'_, impl RebuildPort>,
+    run: &mut Run<'_, impl Statements>,
     mark: Mark,
     is_wanted: bool,
     tables: Vec<(&Server, &Table)>,
@@ -48,7 +48,7 @@ pub(super) async fn set(
 }
 
 /// Sends the changes side by side. In a `Replicated` database only the first for each name is sent, and the log does the rest.
-pub(super) async fn alter(run: &mut Run<'_, impl RebuildPort>, changes: Vec<Change<'_>>) -> Step<()> {
+pub(super) async fn alter(run: &mut Run<'_, impl Statements>, changes: Vec<Change<'_>>) -> Step<()> {
     let mut sent: Vec<Change<'_>> = Vec::new();
     for change in changes {
         let is_same = |other: &Change<'_>| other.table.name == change.table.name && other.mark == change.mark;
@@ -70,7 +70,7 @@ pub(super) async fn alter(run: &mut Run<'_, impl RebuildPort>, changes: Vec<Chan
 
 /// Y-17: gives the workload on each of these servers this rate.
 pub(super) async fn set_rates(
-    run: &mut Run<'_, impl RebuildPort>,
+    run: &mut Run<'_, impl Statements>,
     changes: Vec<(&Server, Workload, Rate)>,
 ) -> Step<()> {
     let mut orders = Vec::new();
@@ -85,7 +85,7 @@ pub(super) async fn set_rates(
     Ok(())
 }
 
-async fn send(run: &mut Run<'_, impl RebuildPort>, orders: Vec<Order>) -> Step<Vec<LocalOutcome>> {
+async fn send(run: &mut Run<'_, impl Statements>, orders: Vec<Order>) -> Step<Vec<LocalOutcome>> {
     // If this future is dropped, the statements count as unanswered.
     let before = std::mem::replace(run.late_until_ms, run.now_ms() + LATE_MS);
     let outcomes = run.journal.send(orders).await?;

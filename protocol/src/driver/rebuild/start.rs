@@ -3,7 +3,7 @@
 use super::creation;
 use super::journal::Journal;
 use super::pair::Pair;
-use super::port::RebuildPort;
+use super::port::{ReadPorts, RebuildPorts, Statements};
 use super::request::Request;
 use super::run::Run;
 use super::stop::{Step, Stop};
@@ -25,7 +25,7 @@ use std::collections::{BTreeMap, BTreeSet};
 ///
 /// # Errors
 /// The first objection.
-pub async fn plan(port: &impl RebuildPort, request: &Request, view: &mut View) -> Result<(), Finding> {
+pub async fn plan(port: &impl ReadPorts, request: &Request, view: &mut View) -> Result<(), Finding> {
     let Some(redesign) = &request.definition else {
         return first_survey(port, request, &mut Surveyor::default(), view).await.map(drop);
     };
@@ -36,7 +36,7 @@ pub async fn plan(port: &impl RebuildPort, request: &Request, view: &mut View) -
 }
 
 /// Makes the first record, unless something refuses the rebuild.
-pub(super) async fn first_record<P: RebuildPort>(
+pub(super) async fn first_record<P: RebuildPorts>(
     port: &P,
     request: &Request,
     journal: &Journal<'_, P>,
@@ -55,7 +55,7 @@ pub(super) async fn first_record<P: RebuildPort>(
 
 /// Y-16: creates the candidate, and then gives the record its tables, or else its ending.
 pub(super) async fn with_own_candidate(
-    run: &mut Run<'_, impl RebuildPort>,
+    run: &mut Run<'_, impl RebuildPorts>,
     creation: &Creation,
     surveyor: &mut Surveyor,
 ) -> Step<()> {
@@ -76,7 +76,7 @@ pub(super) async fn with_own_candidate(
 }
 
 /// Reads the record that the target's publications have left.
-async fn check_target(request: &Request, journal: &Journal<'_, impl RebuildPort>) -> Result<(), Finding> {
+async fn check_target(request: &Request, journal: &Journal<'_, impl Statements>) -> Result<(), Finding> {
     let names = &request.names;
     let key = target_key(request.root, &names.cluster, &names.database, &names.target);
     let Some(found) = journal.read(&key.to_string()).await? else { return Ok(()) };

@@ -8,7 +8,7 @@ use super::drain::send_queued_inserts;
 use super::pair::{Pair, check_kept};
 use super::pause;
 use super::pause::Switch;
-use super::port::{Logged, Question, RebuildPort, Tally};
+use super::port::{ChecksumOf, Logged, Queries, ReadPorts, RebuildPorts, Rows, Statements, Tables};
 use super::query_log::{Doubt, Refused, hidden_changes, void_after};
 use super::reader::Reader;
 use super::rehearsal::{Rehearsal, SLOW_SCAN, time_the_drain, time_the_seal};
@@ -60,7 +60,7 @@ struct Backoff {
 
 impl Steps {
     /// Runs one round of the copy, and the switch if it is due. The caller lifts the pause.
-    pub(super) async fn advance(&mut self, run: &mut Run<'_, impl RebuildPort>) -> Step<()> {
+    pub(super) async fn advance(&mut self, run: &mut Run<'_, impl RebuildPorts>) -> Step<()> {
         self.follow_the_spec(run);
         let is_due = run.record.stage == Stage::Proved && !run.request.manual;
         self.due_ms = is_due.then(|| self.due_ms.unwrap_or(run.now_ms()));
@@ -124,7 +124,7 @@ impl Steps {
     }
 
     /// Gives the method of a survey that is at most a minute old.
-    async fn method(&mut self, run: &mut Run<'_, impl RebuildPort>) -> Step<Method> {
+    async fn method(&mut self, run: &mut Run<'_, impl RebuildPorts>) -> Step<Method> {
         if let Some(method) = self.surveyor.recent_method(run.request, run.now_ms()) {
             return Ok(method.clone());
         }
@@ -135,13 +135,13 @@ impl Steps {
         Ok(method)
     }
 
-    fn has_just_compared(&self, run: &Run<'_, impl RebuildPort>) -> bool {
+    fn has_just_compared(&self, run: &Run<'_, impl Statements>) -> bool {
         run.record.stage == Stage::Proved
             && self.compared_ms.is_some_and(|at_ms| run.now_ms() < at_ms + JUST_COMPARED_MS)
             && self.copy.cleaner.doubts.is_empty()
     }
 
-    async fn rehearse(&mut self, run: &mut Run<'_, impl RebuildPort>, survey: &Survey) -> Step<()> {
+    async fn rehearse(&mut self, run: &mut Run<'_, impl RebuildPorts>, survey: &Survey) -> Step<()> {
         let mut rehearsal = self.drain_and_catch_up(run, survey).await?;
         rehearsal.seal_ms = time_the_seal(run, &mut self.comparer, &mut self.copy, survey).await?;
         Ok(rehearsal.fits(run.request.max_pause_ms)?)
@@ -150,7 +150,7 @@ impl Steps {
     /// Rehearses the first half of a pause. In a backfill it also compares what the target had before with the candidate.
     async fn drain_and_catch_up(
         &mut self,
-        run: &mut Run<'_, impl RebuildPort>,
+        run: &mut Run<'_, impl RebuildPorts>,
         survey: &Survey,
     ) -> Step<Rehearsal> {
         let copiers = Copier::all(&run.record, &survey.snapshot)?;
@@ -180,7 +180,7 @@ impl Steps {
     }
 
     /// Runs one round, and gives its duration. The pass ends here unless the round has caught up, and was short enough for a pause.
-    async fn catch_up(&mut self, run: &mut Run<'_, impl RebuildPort>, method: &Method) -> Step<u64> {
+    async fn catch_up(&mut self, run: &mut Run<'_, impl RebuildPorts>, method: &Method) -> Step<u64> {
         match self.copy.pace.wait_ms(run.throttle(), run.now_ms()) {
             0 => {}
             ms if ms <= IDLE_MS => run.port.sleep(ms).await,
@@ -209,7 +209,7 @@ impl Steps {
         Ok(round_ms)
     }
 
-    fn wait_until_a_pause_can_succeed(&self, run: &Run<'_, impl RebuildPort>) -> Step<()> {
+    fn wait_until_a_pause_can_succeed(&self, run: &Run<'_, impl Statements>) -> Step<()> {
         let blocks = |message: String| {
             let why = Rule::Y7.blocks(ErrorCode::CandidateNotConverged, message);
             Err(why.because(FindingCause::PauseTooShort).into())
@@ -234,7 +234,7 @@ impl Steps {
     }
 
     /// Checks and the approval wait for the first comparison, so that they seldom have to be repeated.
-    async fn compare_the_bulk(&mut self, run: &mut Run<'_, impl RebuildPort>, method: &Method) -> Step<()> {
+    async fn compare_the_bulk(&mut self, run: &mut Run<'_, impl RebuildPorts>, method: &Method) -> Step<()> {
         if run.record.stage == Stage::Copying {
             self.comparer.before_the_pause(run, method, &mut self.copy).await?;
             run.record.catch_up();
@@ -244,7 +244,7 @@ impl Steps {
     }
 
     /// Y-8: the audit asks the query logs about all that the pause does not compare. What would fail it can still be repaired here.
-    async fn follow_the_log(&mut self, run: &mut Run<'_, impl RebuildPort>, survey: &Survey) -> Step<()> {
+    async fn follow_the_log(&mut self, run: &mut Run<'_, impl RebuildPorts>, survey: &Survey) -> Step<()> {
         let Survey { method, snapshot, .. } = survey;
         if !method.needs_the_log() {
             return self.comparer.follow_the_log(run, method, &mut self.copy, snapshot).await;
@@ -263,7 +263,7 @@ impl Steps {
     }
 
     /// It fails the rebuild if the rows would now come from elsewhere, or go elsewhere.
-    async fn survey(&mut self, run: &mut Run<'_, impl RebuildPort>) -> Step<Survey> {
+    async fn survey(&mut self, run: &mut Run<'_, impl ReadPorts>) -> Step<Survey> {
         let survey = survey(run.port, run.request, &mut self.surveyor, run.view).await;
         if survey.as_ref().is_err_and(|why| why.severity == Severity::Block) {
             // The cause, such as a row policy, may have spoilt the last chunks.
@@ -277,7 +277,7 @@ impl Steps {
         with_the_same_design(survey?, &run.record)
     }
 
-    async fn survey_for_the_pause(&mut self, run: &mut Run<'_, impl RebuildPort>) -> Step<Survey> {
+    async fn survey_for_the_pause(&mut self, run: &mut Run<'_, impl ReadPorts>) -> Step<Survey> {
         let survey = self.survey(run).await?;
         survey.unpausable.clone().map_or(Ok(()), Err)?;
         let pairs = Pair::all(&run.record.names, &survey.snapshot)?;
@@ -289,7 +289,7 @@ impl Steps {
         Ok(survey)
     }
 
-    async fn pause_and_switch(&mut self, run: &mut Run<'_, impl RebuildPort>, survey: &Survey) -> Step<()> {
+    async fn pause_and_switch(&mut self, run: &mut Run<'_, impl RebuildPorts>, survey: &Survey) -> Step<()> {
         if run.port.is_interrupted() || run.record.stage != Stage::Proved {
             return Ok(());
         }
@@ -309,7 +309,7 @@ impl Steps {
     }
 
     /// `maxPauseSeconds` counts from when the first writer waits or is refused.
-    async fn switch(&mut self, run: &mut Run<'_, impl RebuildPort>, survey: &Survey) -> Step<()> {
+    async fn switch(&mut self, run: &mut Run<'_, impl RebuildPorts>, survey: &Survey) -> Step<()> {
         let (port, mut left_ms) = (run.port, run.request.max_pause_ms);
         if let Some(workload) = &survey.workload {
             let waited_ms = Closing::new(port, workload, &survey.snapshot.servers).close(run).await?;
@@ -333,14 +333,14 @@ impl Steps {
 }
 
 /// Y-17: a query that outlasts a pause would keep the closed workload from draining.
-async fn wait_for_long_queries(run: &Run<'_, impl RebuildPort>, survey: &Survey) -> Step<()> {
+async fn wait_for_long_queries(run: &Run<'_, impl RebuildPorts>, survey: &Survey) -> Step<()> {
     let Some(workload) = &survey.workload else { return Ok(()) };
     let mut closing = Closing::new(run.port, workload, &survey.snapshot.servers);
     closing.outlast_running_queries(run.request.max_pause_ms).await.map(drop)
 }
 
 /// Y-9: a refreshable view does not repeat a refresh that the pause has refused.
-async fn wait_for_refreshes(run: &Run<'_, impl RebuildPort>, survey: &Survey) -> Step<()> {
+async fn wait_for_refreshes(run: &Run<'_, impl Tables>, survey: &Survey) -> Step<()> {
     if survey.refreshing.is_empty() {
         return Ok(());
     }
@@ -370,7 +370,7 @@ fn wait_while_suspended<P>(run: &mut Run<'_, P>) -> Step<()> {
 }
 
 /// Y-13: a partition that is kept from now on loses its recomputed rows. For one that no longer is, every source is read again.
-async fn follow_kept_partitions(run: &mut Run<'_, impl RebuildPort>, method: &Method) -> Step<()> {
+async fn follow_kept_partitions(run: &mut Run<'_, impl Statements + Rows>, method: &Method) -> Step<()> {
     let both = run.record.flow.origin.views().map(|it| &it.kept).zip(run.request.flow.origin.views());
     let Some((kept, wanted)) = both.filter(|(kept, wanted)| kept != wanted) else { return Ok(()) };
     let (added, snapshot) = (wanted - kept, run.snapshot().await);
@@ -389,11 +389,9 @@ async fn follow_kept_partitions(run: &mut Run<'_, impl RebuildPort>, method: &Me
         let Some((ledger, (method, _))) = group.ledger.as_mut().zip(method.feeds().next()) else { continue };
         let ranges = added.iter().filter_map(|id| Some((id.clone(), 0..*proved.ends.get(id)?))).collect();
         let reader = Reader { port: run.port, method, server };
-        let question = Question::Results { ranges, started_seconds: run.record.started_seconds };
-        let lost = reader.ask(question).await.map_err(|error| reader.refused(error))?;
-        ledger
-            .results
-            .add(lost.iter().filter_map(Tally::of_hour).map(|(hour, hash)| (hour, hash.wrapping_neg())));
+        let results = ChecksumOf::Results { ranges, started_seconds: run.record.started_seconds };
+        let lost = reader.ask().checksum(results).await.map_err(|error| reader.refused(error))?;
+        ledger.results.add(lost.hours.iter().map(|it| (it.hour, it.sum.hash.wrapping_neg())));
     }
     run.record.groups = groups;
     if let Some(views) = run.record.flow.origin.views_mut() {

@@ -1,6 +1,6 @@
 //! How a step ends early.
 
-use super::port::RebuildPort;
+use super::port::Process;
 use crate::authority::Unverified;
 use crate::driver::cas;
 use crate::types::code::ErrorCode;
@@ -46,7 +46,7 @@ pub(super) fn waits(rule: Rule, message: impl Into<String>) -> Finding {
 }
 
 /// Gives `None` if the time runs out first, or the pass is interrupted. The work is then dropped, which is as safe as a crash.
-pub(super) async fn within<T>(port: &impl RebuildPort, ms: u64, work: impl Future<Output = T>) -> Option<T> {
+pub(super) async fn within<T>(port: &impl Process, ms: u64, work: impl Future<Output = T>) -> Option<T> {
     let until_ms = port.now().boot_ms + ms;
     let timer = async {
         while port.now().boot_ms < until_ms && !port.is_interrupted() {

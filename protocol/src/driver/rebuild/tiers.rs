@@ -1,7 +1,7 @@
 //! Y-19: what both the survey and the copy need to know about where rows are stored.
 
 use super::pair::Pair;
-use super::port::{Question, RebuildPort};
+use super::port::{Queries, Rows};
 use super::reader::Reader;
 use crate::observation::rebuild::Both;
 use crate::rebuild::changes::Partitions;
@@ -22,17 +22,17 @@ pub(super) struct Successors {
 impl Successors {
     /// If the partition key changes, it reads that key in one of `step` granules of the target.
     pub(super) async fn of(
-        reader: &Reader<'_, impl RebuildPort>,
+        reader: &Reader<'_, impl Rows>,
         old: &Partitions,
         step: u64,
     ) -> Result<Self, QueryError> {
         if old.is_empty() || reader.method.keeps_partitions() {
             return Ok(Self { partitions: old.clone(), are_mixed: false });
         }
-        let found = reader.ask(Question::Successors { of: old.clone(), step }).await?;
+        let found = reader.ask().successors(old, step).await?;
         Ok(Self {
-            are_mixed: found.iter().any(|it| it.rows > 0),
-            partitions: found.into_iter().filter(|it| it.rows == 0).map(|it| it.partition).collect(),
+            are_mixed: found.iter().any(|it| it.is_mixed),
+            partitions: found.into_iter().filter(|it| !it.is_mixed).map(|it| it.partition).collect(),
         })
     }
 }

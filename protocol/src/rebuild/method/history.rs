@@ -5,8 +5,7 @@ use crate::rebuild::comparison::identity::Value;
 use crate::rebuild::table::side::Expiry;
 use std::collections::BTreeSet;
 
-/// Why a backfill would lose data for a key of the old table. The check's query returns the reason as an index into `ALL`, in its hash
-/// column.
+/// Why a backfill would lose data for a key of the old table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, strum::Display)]
 pub enum Loss {
     #[strum(serialize = "the source has begun to expire")]

@@ -25,9 +25,9 @@ pub(super) fn is_zero<T: Default + PartialEq>(number: &T) -> bool {
 /// A number of rows, and the sum of their hashes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Sum {
-    pub(crate) rows: u64,
-    pub(crate) hash: u64,
+pub struct Sum {
+    pub rows: u64,
+    pub hash: u64,
 }
 
 impl Sum {

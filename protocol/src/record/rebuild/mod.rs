@@ -6,8 +6,8 @@ mod compared;
 mod flow;
 mod group;
 
-pub use compared::Compared;
-pub(crate) use compared::{Contents, Sum};
+pub(crate) use compared::Contents;
+pub use compared::{Compared, Sum};
 pub use flow::{Destination, Flow, Origin};
 pub(crate) use flow::{Route, StoredSharding, StoredViews};
 pub(crate) use group::{Bulk, Checkpoint, ExpiringPart, Group, Open, Proved, Seal, Sliced, Tail, Watermark};

@@ -1,16 +1,8 @@
 //! Y-2: selects rows by their block numbers. Conditions on a part's name let the server skip the other parts.
 
-use super::expiry::has_expired;
-use super::filter::{is_copied, prewhere};
-use super::keys::list;
-use super::shards::taken_rows;
 use crate::clickhouse::sql::{literal, literals, table};
 use publication_protocol::observation::parts::Ends;
-use publication_protocol::rebuild::chunks::chunk::{Chunk, Ranges, Slice};
-use publication_protocol::rebuild::chunks::unit::Unit;
-use publication_protocol::rebuild::method::Method;
-use publication_protocol::rebuild::method::feed::Feed;
-use publication_protocol::rebuild::method::input::Input;
+use publication_protocol::rebuild::chunks::chunk::{ByShard, Ranges};
 use publication_protocol::rebuild::table::side::{Family, Side};
 use publication_protocol::sql::parse::TableName;
 use std::ops::Range;
@@ -41,126 +33,8 @@ pub(crate) fn late_rows(old: &TableName, first_blocks: &Ends) -> String {
     )
 }
 
-/// Like [`rows_of`], also for a slice or an order by offsets. It ends the query, after `clauses`.
-pub(super) fn chunk_of(method: &Method, chunk: &Chunk, clauses: &str) -> String {
-    match &method.input {
-        // The view gets only the row that a merge would keep, so the order of its results does not matter.
-        Input::View(feed) if method.mirrors() => {
-            let version = String::from_iter(method.mapping.old.version().map(|it| format!("{it} DESC, ")));
-            let key = list(method.criteria.identity.old.iter());
-            let newest = format!(" ORDER BY {version}{FIRST_BLOCK} DESC, _part_offset DESC LIMIT 1 BY {key}");
-            through(feed, &stored_chunk(method, chunk, &newest)) + clauses
-        }
-        Input::View(feed) => through(feed, &stored_chunk(method, chunk, "")) + clauses,
-        Input::Target | Input::Copies(_) | Input::Kept(_) => stored_chunk(method, chunk, clauses),
-    }
-}
-
-/// The same for the rows of the source itself, before they pass a view.
-pub(super) fn stored_chunk(method: &Method, chunk: &Chunk, clauses: &str) -> String {
-    let reads_offsets = chunk.slice.is_some() || method.is_ordered();
-    if !(reads_offsets && method.skips_deleted_rows) {
-        return stored_rows(method, chunk, None) + &taken_rows(method, chunk, "") + clauses;
-    }
-    // PREWHERE, so that no conversion fails on a deleted row.
-    let rows = stored_rows(method, chunk, Some("_row_exists".to_owned()));
-    rows + &taken_rows(method, chunk, " AND _row_exists") + clauses + WITH_DELETED_ROWS
-}
-
-/// What follows FROM for these rows of the target, or for what a view makes of them. It ends in a condition.
-pub(super) fn rows_of(method: &Method, chunk: &Chunk) -> String {
-    let rows = stored_rows(method, chunk, None);
-    method.feed().map(|feed| through(feed, &rows)).unwrap_or(rows)
-}
-
-/// Y-11: the same for the new rows of a scan. Those of a rebalance or a union may begin within a part, so it takes the keys of that whole part.
-pub(super) fn unscanned_rows(method: &Method, ranges: &Ranges) -> String {
-    if method.pools_rows() && method.unit == Unit::Part {
-        return format!(
-            "{} WHERE {}",
-            table(&method.mapping.old.name),
-            overlapping(&unprefixed(method, ranges))
-        );
-    }
-    rows_of(method, &Chunk { ranges: ranges.clone(), ..Chunk::default() })
-}
-
-/// An insert passes a view without any index. No condition moves below a LIMIT, so the view's own do not meet one here either.
-pub(super) fn through(feed: &Feed, rows: &str) -> String {
-    let columns = [vec!["*".to_owned()], feed.computed.clone()].concat().join(", ");
-    let input = format!("SELECT * FROM (SELECT {columns} FROM {rows}) LIMIT {}", i64::MAX);
-    format!("({}) WHERE {}", feed.query.over(&input), feed.is_recomputed)
-}
-
-/// The condition `first` is tested before the filter.
-fn stored_rows(method: &Method, chunk: &Chunk, first: Option<String>) -> String {
-    let rules = &method.criteria.own_expiry.new;
-    let lasts = chunk
-        .expired_seconds
-        .filter(|_| !rules.is_empty())
-        .map(|at| format!(" AND NOT {}", has_expired(rules, at)));
-    format!(
-        "{}{}{} WHERE {}{}",
-        table(&method.mapping.old.name),
-        if method.unit == Unit::Partition { " FINAL" } else { "" },
-        prewhere([first, is_copied(method)]),
-        blocks_of(method, chunk),
-        lasts.unwrap_or_default(),
-    )
-}
-
-/// Counts the stored rows of each part that has blocks of the chunk, with the columns of a checksum.
-pub(super) fn counts_of_parts(method: &Method, chunk: &Chunk) -> String {
-    let offsets = chunk.slice.as_ref().map(|it| format!(" AND {}", has_offsets(&it.offsets)));
-    format!(
-        "SELECT CAST(_part, 'String') AS __partition, __rows, toUInt64(0) AS __hash FROM \
-         (SELECT _part, count() AS __rows FROM {} WHERE {}{} GROUP BY _part{WITH_DELETED_ROWS})",
-        table(&method.mapping.old.name),
-        overlapping(&unprefixed(method, &chunk.ranges)),
-        offsets.unwrap_or_default(),
-    )
-}
-
 pub(super) fn has_offsets(Range { start, end }: &Range<u64>) -> String {
     format!("_part_offset >= {start} AND _part_offset < {end}")
-}
-
-/// The method's own ranges, by the ids that their partitions have on the server.
-fn unprefixed(method: &Method, ranges: &Ranges) -> Ranges {
-    ranges
-        .iter()
-        .filter_map(|(id, range)| Some((id.strip_prefix(method.prefix())?.to_owned(), range.clone())))
-        .collect()
-}
-
-/// Selects all rows of the parts that have any of these blocks.
-fn overlapping(ranges: &Ranges) -> String {
-    let Range { start, end } = bounds(ranges);
-    format!("{} AND {LAST_BLOCK} >= {start} AND {FIRST_BLOCK} < {end}", partitions(ranges))
-}
-
-fn blocks_of(method: &Method, Chunk { ranges, slice, .. }: &Chunk) -> String {
-    let ranges = &unprefixed(method, ranges);
-    let Range { start, end } = bounds(ranges);
-    let blocks = match method.unit {
-        Unit::Block if method.mirrors() => overlapping(ranges),
-        Unit::Block => within(ranges),
-        Unit::Part => format!("{} AND {FIRST_BLOCK} >= {start} AND {LAST_BLOCK} < {end}", partitions(ranges)),
-        Unit::Partition => {
-            return format!("{} AND {}", partitions(ranges), is_visible_with_final(&method.mapping.old));
-        }
-    };
-    let Some((Slice { part, offsets }, (id, range))) = slice.as_ref().zip(ranges.first_key_value()) else {
-        return blocks;
-    };
-    // The server tests each condition again for every row, and those on blocks cost more than the query of a usual view.
-    let is_whole = range.start <= part.min_block && part.max_block < range.end;
-    format!(
-        "startsWith(_part, {}) AND {}{}",
-        literal(&format!("{id}_{}_{}_", part.min_block, part.max_block)),
-        has_offsets(offsets),
-        if is_whole { String::new() } else { format!(" AND {blocks}") },
-    )
 }
 
 /// FINAL passes a partition of one merged part through as it is, so a query needs this condition too.
@@ -202,4 +76,13 @@ pub(super) fn bounds(ranges: &Ranges) -> Range<String> {
         format!("transform(_partition_id, [{ids}], [{}], toUInt64(0))", blocks.join(", "))
     };
     bound(|it| it.start)..bound(|it| it.end)
+}
+
+/// The block at which a row's partition ends, or 0 for one that is not listed with this prefix.
+pub(super) fn end_of_partition(by_shard: &ByShard, prefix: &str) -> String {
+    by_shard.iter().fold("0".to_owned(), |others, (shard, ends)| {
+        let known = ends.iter().filter_map(|(id, end)| Some((id.strip_prefix(prefix)?.to_owned(), 0..*end)));
+        let own = bounds(&known.chain([(String::new(), 0..0)]).collect()).end;
+        if *shard == 0 { own } else { format!("if(_shard_num = {shard}, {own}, {others})") }
+    })
 }

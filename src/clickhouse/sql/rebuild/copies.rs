@@ -2,35 +2,12 @@
 
 use super::blocks::{KEEPS_OFFSETS, WITH_DELETED_ROWS};
 use super::hashes::{key_values, of_columns};
+use super::shards::{on_every_replica, shard_of};
 use crate::clickhouse::sql::preflight::uses_tables;
-use crate::clickhouse::sql::{Inner, OWN_DATABASES, has_engine, literal, literals};
+use crate::clickhouse::sql::{Inner, OWN_DATABASES, Sql, has_engine, identifier, literal};
 use publication_protocol::rebuild::candidate::redesign::deduplication::PLAIN_WINDOW;
 use publication_protocol::rebuild::method::Method;
-use publication_protocol::rebuild::method::copies::Copies;
-use publication_protocol::rebuild::method::input::Input;
 use publication_protocol::rebuild::variants::replicate::shared::{Probe, RUN_ROWS, Sameness};
-use publication_protocol::sql::parse::TableName;
-use publication_protocol::sql::quoting::identifier;
-
-/// The table on every server. `_shard_num` then numbers the servers.
-pub(super) fn on_every_replica(copies: &Copies, name: &TableName) -> String {
-    format!("clusterAllReplicas({})", literals([copies.cluster.as_str(), &name.database, &name.table]))
-}
-
-/// The real shard of the server with this number.
-fn shard_of(copies: &Copies, number: &str) -> String {
-    format!("toUInt32({:?}[{number}])", copies.shards())
-}
-
-/// Continues a list of key values with the row's real shard, because rows of different shards never meet. It is empty outside of a union.
-pub(super) fn and_real_shard(method: &Method) -> String {
-    match &method.input {
-        Input::Copies(copies) if copies.shards().first() != copies.shards().last() => {
-            format!(", {}", shard_of(copies, "_shard_num"))
-        }
-        Input::Target | Input::Copies(_) | Input::Kept(_) | Input::View(_) => String::new(),
-    }
-}
 
 /// The fields of a `Seat`, the macros, the deduplication window of a plain table, the tables that can show another table, and the fields of a `Mirror`.
 pub(in crate::clickhouse) fn configuration() -> [Inner; 5] {
@@ -71,11 +48,12 @@ pub(crate) fn listed_tables(cluster: &str, database: Option<&str>) -> Inner {
     ))
 }
 
-/// The answer to `Question::Shared`. The sample only chooses what to look for, so it may have deleted rows.
-pub(super) fn shared(
+/// Gives the `_shard_num` of each copy, and the fields of its `Overlap`.
+/// The sample only chooses what to look for, so it may have deleted rows.
+pub(in crate::clickhouse) fn overlaps(
     method: &Method,
     Probe { copies: all, stride, key, sameness, days, .. }: &Probe,
-) -> String {
+) -> Sql {
     let copies = on_every_replica(all, &method.mapping.old.name);
     let settings = if method.skips_deleted_rows { WITH_DELETED_ROWS } else { "" };
     let is_sampled = |value: &str| {
@@ -111,11 +89,10 @@ pub(super) fn shared(
         "SELECT _shard_num AS __copy, {row} AS __row, {totals} AS __totals, ({count}, {days}) AS __count FROM {copies} WHERE {by_index} AND {} GROUP BY __copy, __row",
         is_sampled(&row)
     );
-    format!(
-        "SELECT CAST(multiIf(countEqual(__counts, __own) > 1, 'mirrored', length(__counts) > 1, 'shared', 'own'), 'String') AS __partition, \
-         sum(__own.1) AS __rows, toUInt64(__on) AS __hash \
+    Sql(format!(
+        "SELECT toUInt64(__on), sum(__own.1), sumIf(__own.1, length(__counts) > 1), sumIf(__own.1, countEqual(__counts, __own) > 1) \
          FROM (SELECT groupArray(__copy) AS __copies, groupArray(__count) AS __counts FROM ({of_each_copy}) GROUP BY __row, __totals, {}) \
-         ARRAY JOIN __copies AS __on, __counts AS __own GROUP BY __partition, __hash",
+         ARRAY JOIN __copies AS __on, __counts AS __own GROUP BY __on",
         shard_of(all, "__copy")
-    )
+    ))
 }

@@ -1,7 +1,7 @@
 //! Y-3, Y-15: the SQL for the rows that a TTL deletes.
 
 use super::filter::is_copied;
-use crate::clickhouse::sql::table;
+use crate::clickhouse::sql::{Sql, table};
 use publication_protocol::rebuild::method::Method;
 use publication_protocol::rebuild::table::side::Expiry;
 
@@ -31,26 +31,25 @@ fn deadline(rules: &[Expiry], latest_seconds: u64) -> String {
     format!("least({}{latest_seconds})", String::from_iter(each))
 }
 
-/// The answer to `Question::Expired`.
-pub(super) fn expired(method: &Method, by_seconds: u64) -> String {
+/// Gives the fields of `ExpiredRows`.
+pub(in crate::clickhouse) fn expired(method: &Method, by_seconds: u64) -> Sql {
     let rules = &method.criteria.own_expiry;
     let old = deadline(&rules.old, by_seconds);
-    format!(
-        "SELECT CAST(_part, 'String') AS __partition, __rows, CAST(__first, 'UInt64') AS __hash FROM \
+    Sql(format!(
+        "SELECT CAST(_part, 'String') AS __part, __rows, CAST(__first, 'UInt64') AS __deadline FROM \
          (SELECT _part, count() AS __rows, min({old}) AS __first FROM {} WHERE ({}) AND ({}) AND {} GROUP BY _part)",
         table(&method.mapping.old.name),
         any_has_ended(&rules.old, by_seconds),
         any_has_ended(&rules.new, by_seconds),
         is_copied(method).as_deref().unwrap_or("1"),
-    )
+    ))
 }
 
-/// The answer to `Question::Outlived`.
-pub(super) fn outlived(method: &Method, now_seconds: u64) -> String {
-    format!(
-        "SELECT DISTINCT CAST({}, 'String') AS __partition, toUInt64(1) AS __rows, toUInt64(0) AS __hash FROM {} WHERE {}",
+pub(in crate::clickhouse) fn outlived(method: &Method, now_seconds: u64) -> Sql {
+    Sql(format!(
+        "SELECT DISTINCT CAST({}, 'String') AS __partition FROM {} WHERE {}",
         method.old_partition.as_deref().unwrap_or("''"),
         table(&method.mapping.new.name),
         any_has_ended(&method.criteria.target_expiry, now_seconds),
-    )
+    ))
 }

@@ -1,6 +1,5 @@
 //! Y-5, Y-15: the hash of a row, which is the same in both tables.
 
-use super::shards::belongs_to;
 use crate::clickhouse::sql::{hashable, identifier, literal};
 use crate::clickhouse::value_types::inner_types;
 use publication_protocol::observation::rebuild::Both;
@@ -10,7 +9,6 @@ use publication_protocol::rebuild::method::sharding::Sharding;
 use publication_protocol::rebuild::table::column::Column;
 use publication_protocol::sql::data_type::Type;
 use publication_protocol::sql::values::canonical;
-use publication_protocol::types::identity::ServerUuid;
 
 /// Of a row of the target, as the candidate would store it. Defaults are left out, because they may differ each time.
 pub(super) fn old_hash(method: &Method) -> String {
@@ -51,17 +49,9 @@ pub(super) fn by_column(method: &Method, of_candidate: bool, rows: &str) -> Stri
         format!("({}, sum({hash}))", literal(&it.column.name))
     });
     format!(
-        "SELECT __sum.1 AS __partition, toUInt64(0) AS __rows, __sum.2 AS __hash FROM (SELECT [{}] AS __sums FROM {rows}) ARRAY JOIN __sums AS __sum",
+        "SELECT __sum.1 AS __column, __sum.2 AS __hash FROM (SELECT [{}] AS __sums FROM {rows}) ARRAY JOIN __sums AS __sum",
         Vec::from_iter(each).join(", ")
     )
-}
-
-/// Of a row of the candidate, or 0 if that belongs to another shard.
-pub(super) fn landed_hash(method: &Method, server: &ServerUuid) -> String {
-    if !method.destination.crosses_shards() {
-        return new_hash(method);
-    }
-    format!("CAST(if({}, {}, 0), 'UInt64')", belongs_to(method, method.shard_of(server)), new_hash(method))
 }
 
 pub(super) fn sharding_key(method: &Method, sharding: &Sharding) -> String {

@@ -1,11 +1,13 @@
 //! Y-13: the SQL that finds the partitions in which a backfill would lose history.
 
-use super::blocks::{LAST_BLOCK, bounds, partitions, through};
+use super::blocks::{LAST_BLOCK, bounds, end_of_partition, partitions};
 use super::expiry::has_expired;
 use super::filter::{is_copied, prewhere};
-use super::keys::{Rows, list, lists};
-use super::shards::{end_of_partition, on_all};
-use crate::clickhouse::sql::{literals, table};
+use super::pieces::{list, lists};
+use super::ranges::Rows;
+use super::shards::on_all;
+use super::source::through;
+use crate::clickhouse::sql::{Sql, literals, table};
 use publication_protocol::observation::rebuild::Both;
 use publication_protocol::rebuild::chunks::chunk::{Across, Ranges};
 use publication_protocol::rebuild::comparison::division::Keys;
@@ -18,14 +20,15 @@ const EXPIRY_MARGIN_SECONDS: u64 = 3_600;
 /// A source row that expires this soon may have outlived other rows of its key. A TTL on a Date moves once a day.
 const EXPIRING_SECONDS: u64 = 86_400;
 
-pub(super) fn lost(
+/// Gives each partition with the index of its loss in `Loss::ALL`.
+pub(in crate::clickhouse) fn lost(
     method: &Method,
     history: &History,
     ranges: &Ranges,
     keys: &Keys,
     now_seconds: u64,
     across: Option<&Across>,
-) -> String {
+) -> Sql {
     let tables = Both { old: &method.mapping.old.name, new: &method.mapping.new.name }
         .map(|name| across.map_or_else(|| table(name), |it| on_all(&it.cluster, name)));
     let key = lists(&history.key);
@@ -71,12 +74,12 @@ pub(super) fn lost(
             through(feed, &expiring),
         ));
     }
-    format!(
-        "SELECT __partition, count() AS __rows, toUInt64(__loss - 1) AS __hash FROM (SELECT max(__from) AS __partition, indexOf([{}], 1) AS __loss \
+    Sql(format!(
+        "SELECT __partition, toUInt64(__loss - 1) AS __cause FROM (SELECT max(__from) AS __partition, indexOf([{}], 1) AS __loss \
          FROM ({}) GROUP BY __key HAVING __partition != '' AND __loss > 0) GROUP BY __partition, __loss LIMIT 9000",
         Loss::ALL.map(|loss| has_lost(history, loss)).join(", "),
         sides.join(" UNION ALL "),
-    )
+    ))
 }
 
 fn totals(history: &History, value: fn(&Total) -> &str) -> String {

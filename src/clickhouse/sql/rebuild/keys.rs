@@ -1,12 +1,14 @@
 //! Y-11: the SQL of the scans. Each groups rows by a key, and within that into *variants*, and looks for one group with a fault.
 
-use super::blocks::{FIRST_BLOCK, WITH_DELETED_ROWS, partitions, place, rows_of, unscanned_rows, within};
-use super::copies::and_real_shard;
+use super::blocks::{
+    FIRST_BLOCK, LAST_BLOCK, WITH_DELETED_ROWS, end_of_partition, partitions, place, within,
+};
 use super::hashes::{compared_hash, new_hash, of_columns, old_hash};
-use super::ranges::in_range;
-use super::rows::FOUND;
-use super::shards::{arrives_last, belongs_to, end_of_partition, everywhere};
-use crate::clickhouse::sql::table;
+use super::pieces::{FOUND, list, lists};
+use super::ranges::Rows;
+use super::shards::{and_real_shard, arrives_last, belongs_to, everywhere};
+use super::source::{rows_of, unscanned_rows};
+use crate::clickhouse::sql::{Sql, table};
 use publication_protocol::observation::rebuild::Both;
 use publication_protocol::rebuild::chunks::chunk::{ByShard, Chunk, Ranges};
 use publication_protocol::rebuild::chunks::unit::Unit;
@@ -28,7 +30,6 @@ pub(in crate::clickhouse) fn listing(method: &Method, scan: &Scan) -> Option<Str
     })
 }
 
-/// The answer to `Question::Wrapping`.
 pub(super) fn wrapping(method: &Method, ranges: &Ranges) -> String {
     let (candidate, key) = (table(&method.mapping.new.name), list(method.criteria.identity.new.iter()));
     let new_rows = format!("{candidate} WHERE {}", within(ranges));
@@ -178,17 +179,6 @@ pub(super) fn faulty(rows: &str, variant: &str, fault: &str) -> String {
     )
 }
 
-/// The rows of one query.
-pub(super) struct Rows<'a> {
-    pub(super) method: &'a Method,
-    pub(super) keys: &'a Keys,
-    pub(super) crosses_shards: bool,
-    /// Follows the condition of each table, if the server does not hide deleted rows.
-    pub(super) undeleted: &'static str,
-    /// The uncopied rows of the target.
-    pub(super) new_rows: String,
-}
-
 impl Rows<'_> {
     /// Old identities stay apart only in the target. Without `ends`, a query across shards reads all its rows.
     fn of_target(&self, ends: &ByShard, identity: &Both<Vec<String>>, value: &str) -> String {
@@ -224,29 +214,6 @@ impl Rows<'_> {
         let old = select(&key.old, &by.old, &value.old, &format!("{} AND {share}", self.new_rows));
         format!("{old} UNION ALL {}", select(&key.new, &by.new, &value.new, &copied))
     }
-
-    pub(super) fn has_key(&self, key: &str, in_target: &str) -> String {
-        let text = |key: &str| format!("toString(tuple({key}))");
-        let hash = |key: &str| {
-            // A key has the same text in both tables, also if it has another type, but that is slow to hash.
-            let needs_text = self.method.has_nullable_key() || !self.method.compares_joined_keys();
-            format!("cityHash64({})", if needs_text { text(key) } else { key.to_owned() })
-        };
-        let both = Both { old: in_target, new: key };
-        let Both { old: wanted, new: own } = match self.keys {
-            Keys::Share { shares: 1, .. } => return in_range(self.keys.range()),
-            Keys::Share { share, shares, .. } => {
-                return format!("{} AND {} % {shares} = {share}", in_range(self.keys.range()), hash(key));
-            }
-            Keys::OfManyNewRows => both.map(hash),
-            // A set leaves out the keys that have a NULL.
-            Keys::OfNewRows if self.method.has_nullable_key() => both.map(text),
-            Keys::OfNewRows => both.map(str::to_owned),
-        };
-        // Only IN uses the primary key.
-        let test = if self.crosses_shards { "globalIn" } else { "in" };
-        format!("{test}(({own}), (SELECT {wanted} FROM {}))", self.new_rows)
-    }
 }
 
 /// Selects the candidate's rows that can share a key with the target's rows in these ranges.
@@ -255,21 +222,24 @@ pub(super) fn copied_rows(method: &Method, ranges: &Ranges) -> String {
     if is_divided { partitions(ranges) } else { "1".to_owned() }
 }
 
-pub(super) fn lists(values: &[Value]) -> Both<String> {
-    Both { old: list(values.iter().map(|it| &it.old)), new: list(values.iter().map(|it| &it.new)) }
-}
-
 pub(super) fn select(key: &str, by: &str, value: &str, rows: &str) -> String {
     format!("SELECT tuple({key}) AS __key, tuple({by}) AS __by, {value} AS __value FROM {rows}")
 }
 
-/// A column may be in the sorting key and in the partition key, and a key may be empty.
-pub(super) fn list<'a>(expressions: impl Iterator<Item = &'a String>) -> String {
-    let mut all: Vec<&str> = Vec::new();
-    for expression in expressions {
-        if !all.contains(&expression.as_str()) {
-            all.push(expression);
-        }
-    }
-    if all.is_empty() { "materialize(0)".to_owned() } else { all.join(", ") }
+/// Gives each partition of this shard with the first block that has to wait.
+pub(in crate::clickhouse) fn waiting(method: &Method, shard: u64, moved: &ByShard) -> Sql {
+    let (target, key) = (&method.mapping.old.name, list(method.criteria.identity.old.iter()));
+    let listed = partitions(&moved.values().flatten().map(|(id, end)| (id.clone(), 0..*end)).collect());
+    let new_rows = format!(
+        "{} WHERE {listed} AND {LAST_BLOCK} >= {} AND _shard_num != {shard} AND {}",
+        everywhere(method, target),
+        end_of_partition(moved, ""),
+        belongs_to(method, shard),
+    );
+    let arriving = Rows { method, keys: &Keys::OfNewRows, crosses_shards: false, undeleted: "", new_rows };
+    Sql(format!(
+        "SELECT CAST(_partition_id, 'String') AS __partition, min({FIRST_BLOCK}) AS __block FROM {} WHERE {listed} AND {} GROUP BY __partition",
+        table(target),
+        arriving.has_key(&key, &key),
+    ))
 }

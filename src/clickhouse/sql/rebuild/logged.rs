@@ -1,6 +1,6 @@
 //! Y-8, Y-9, Y-12: what a rebuild reads of `system.query_log`.
 
-use super::{among, policies};
+use super::pieces::{among, policies};
 use crate::clickhouse::sql::activity::{HEAD, called};
 use crate::clickhouse::sql::{Inner, Sql, literal, preflight};
 use publication_protocol::sql::marks::Mark;

@@ -1,9 +1,10 @@
 //! Y-11: the SQL that searches each table for new rows by its own sorting key.
 
-use super::blocks::{FIRST_BLOCK, LAST_BLOCK, partitions, unscanned_rows};
-use super::keys::{Rows, copied_rows, faults, faulty, lists, select, wraps};
-use super::rows::FOUND;
-use super::shards::end_of_partition;
+use super::blocks::{FIRST_BLOCK, LAST_BLOCK, end_of_partition, partitions};
+use super::keys::{copied_rows, faults, faulty, select, wraps};
+use super::pieces::{FOUND, lists};
+use super::ranges::Rows;
+use super::source::unscanned_rows;
 use crate::clickhouse::sql::table;
 use publication_protocol::observation::parts::Ends;
 use publication_protocol::rebuild::chunks::chunk::{ByShard, Ranges};
@@ -17,7 +18,6 @@ const UNCOPIED: u8 = 0;
 const MERGED_WITH_COPIED: u8 = 1;
 const COPIED: u8 = 2;
 
-/// The answer to `Question::Lookup`.
 pub(super) fn lookup(method: &Method, lookup: &Lookup, ranges: &Ranges, watermarks: &Ends) -> String {
     let (keys, new_rows) = (&Keys::OfNewRows, unscanned_rows(method, ranges));
     let rows = Rows { method, keys, crosses_shards: false, undeleted: "", new_rows };

@@ -4,12 +4,11 @@
 //! candidate subtracted.
 
 use super::blocks::{FIRST_BLOCK, LAST_BLOCK, WITH_DELETED_ROWS, is_visible_with_final, place};
-use super::copies::and_real_shard;
 use super::expiry::has_expired;
 use super::filter::{is_compared, prewhere};
 use super::hashes::{bits, compared_hash, key_values};
 use super::ranges::{in_partitions, in_range};
-use super::shards::{arrives_last, belongs_to, everywhere, watermark};
+use super::shards::{and_real_shard, arrives_last, belongs_to, everywhere, watermark};
 use super::sums::{OldPartition, finalized, readings, stored_rows};
 use crate::clickhouse::sql::{Sql, hashable, identifier, literal};
 use publication_protocol::driver::rebuild::port::Merging;

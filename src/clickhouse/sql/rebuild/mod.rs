@@ -5,23 +5,28 @@
 
 mod blocks;
 pub(in crate::clickhouse) mod copies;
-mod expiry;
+pub(in crate::clickhouse) mod expiry;
 mod filter;
 mod hashes;
-mod history;
-mod keys;
+pub(in crate::clickhouse) mod history;
+pub(in crate::clickhouse) mod keys;
 pub(in crate::clickhouse) mod logged;
 mod lookup;
 pub(in crate::clickhouse) mod merged;
 pub(in crate::clickhouse) mod past;
-mod ranges;
+mod pieces;
+pub(in crate::clickhouse) mod questions;
+pub(in crate::clickhouse) mod ranges;
 pub(in crate::clickhouse) mod rows;
 mod shards;
+mod source;
 pub(in crate::clickhouse) mod storage;
 pub(in crate::clickhouse) mod sums;
 
 pub(crate) use blocks::late_rows;
-pub(in crate::clickhouse) use keys::listing;
+pub(in crate::clickhouse) use pieces::policies;
+
+use pieces::{FOUND, among, pairs};
 
 use super::{Inner, OWN_DATABASES, Sql, literal, literals, table};
 use publication_protocol::driver::rebuild::port::{Background, NewTable, QUERY_PREFIX};
@@ -166,10 +171,10 @@ pub(in crate::clickhouse) fn describe(all: &[TableName], settings: &[&str]) -> [
     .map(Inner)
 }
 
-/// Y-2: the limits in the profile of the user that runs it, with the columns of a checksum.
+/// Y-2: the limits in the profile of the user that runs it. A row has a setting, its maximum and its value.
 pub(in crate::clickhouse) fn allowance() -> Sql {
-    Sql("SELECT if(readonly AND name != 'max_memory_usage', 'fixed', name) AS __partition, toUInt64OrZero(ifNull(max, '')) AS __rows, \
-         toUInt64OrZero(extract(if(name = 'max_memory_usage', value, default), '[0-9]+')) AS __hash FROM system.settings \
+    Sql("SELECT if(readonly AND name != 'max_memory_usage', 'fixed', name) AS __name, toUInt64OrZero(ifNull(max, '')) AS __max, \
+         toUInt64OrZero(extract(if(name = 'max_memory_usage', value, default), '[0-9]+')) AS __value FROM system.settings \
          WHERE name IN ('max_threads', 'max_insert_threads', 'max_final_threads', 'max_memory_usage')"
         .to_owned())
 }
@@ -183,23 +188,13 @@ pub(in crate::clickhouse) fn dictionary(name: &TableName) -> Inner {
     ))
 }
 
-/// The row policies that may apply to these tables. A Merge table has those of the tables that it reads, which may be in any database.
-pub(in crate::clickhouse) fn policies(all: &[TableName]) -> Inner {
-    Inner(format!(
-        "SELECT database, table FROM (SELECT database, table FROM system.row_policies WHERE database IN ({}) UNION ALL \
-         SELECT database, name FROM system.tables WHERE {} AND engine = 'Merge' AND 1 IN (SELECT 1 FROM system.row_policies))",
-        literals(all.iter().map(|it| it.database.as_str())),
-        among("name", all)
-    ))
-}
-
 /// As the user that copies: a row if it sees fewer rows than the parts have. A merge during the query can cause one too, and so does
 /// a table that does not state its rows. A Distributed table has those of its local tables, which are asked too.
 pub(in crate::clickhouse) fn hidden_rows(target: &TableName, patch_rows: u64) -> Sql {
     Sql(format!(
         "SELECT {} FROM system.tables WHERE database = {} AND name = {} AND engine != 'Distributed' \
          AND ifNull(total_rows > (SELECT count() FROM {}) + {patch_rows}, 1)",
-        rows::FOUND,
+        FOUND,
         literal(&target.database),
         literal(&target.table),
         table(target)
@@ -251,15 +246,6 @@ pub(in crate::clickhouse) fn start_merge(name: &TableName) -> Sql {
     Sql(format!("OPTIMIZE TABLE {}", table(name)))
 }
 
-/// System tables skip other tables only by a condition on one column. So this can select more than the tables, across databases.
-fn among(column: &str, tables: &[TableName]) -> String {
-    let databases = literals(tables.iter().map(|it| it.database.as_str()));
-    format!(
-        "database IN ({databases}) AND {column} IN ({})",
-        literals(tables.iter().map(|it| it.table.as_str()))
-    )
-}
-
 /// Y-12.
 pub(in crate::clickhouse) fn output(query: &str) -> Sql {
     Sql(format!("DESCRIBE ({query})"))
@@ -278,12 +264,6 @@ pub(in crate::clickhouse) fn create(new: &NewTable) -> Sql {
 
 pub(in crate::clickhouse) fn drop_candidate(name: &TableName) -> Sql {
     Sql(format!("DROP TABLE IF EXISTS {} SETTINGS max_table_size_to_drop = 0", table(name)))
-}
-
-fn pairs<'a>(names: impl IntoIterator<Item = &'a TableName>) -> String {
-    let each =
-        names.into_iter().map(|name| format!("({}, {})", literal(&name.database), literal(&name.table)));
-    Vec::from_iter(each).join(", ")
 }
 
 /// Y-2: an insert holds an ephemeral node for its block until it commits. This gives the lowest block of each partition, and

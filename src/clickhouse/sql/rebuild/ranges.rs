@@ -1,8 +1,9 @@
 //! Y-11, Y-15: the SQL that samples the sorting key, and selects a range of it.
 
 use super::shards::everywhere;
-use crate::clickhouse::sql::{literal, literals};
-use publication_protocol::rebuild::comparison::division::{Border, KeyRange};
+use crate::clickhouse::sql::{Sql, literal, literals};
+use publication_protocol::observation::rebuild::Both;
+use publication_protocol::rebuild::comparison::division::{Border, KeyRange, Keys};
 use publication_protocol::rebuild::method::Method;
 use std::collections::BTreeSet;
 
@@ -13,27 +14,27 @@ const BORDER_DIGITS_MAX: usize = 400;
 /// Beyond this number, the last range takes all further keys.
 const SAMPLES_MAX: usize = 2_000;
 
-/// The answer to `Question::Borders`. Each row has the values of one key up to the first of another type, each with a comma after it.
-pub(super) fn sample(
+/// Each row has the values of one key up to the first of another type, each with a comma after it.
+pub(in crate::clickhouse) fn borders(
     method: &Method,
     elements: &[String],
     partitions: Option<&BTreeSet<String>>,
     step: u64,
-) -> String {
+) -> Sql {
     // A query across shards must not depend on the time zone of each server.
     let times = if method.keeps_rows_in_place() { "DateTime" } else { "DateTime.*'" };
     let types = literal(&format!("^(LowCardinality\\()?({ORDERED_TYPES}|{times})"));
     let text = elements.iter().rev().fold("''".to_owned(), |rest, element| {
         format!("if(match(toTypeName({element}), {types}), concat(hex(ifNull(toString({element}), '')), ',', {rest}), '')")
     });
-    format!(
-        "SELECT __partition, toUInt64(1) AS __rows, toUInt64(0) AS __hash FROM \
-         (SELECT CAST({text}, 'String') AS __partition, tuple({}) AS __key FROM {} WHERE {} AND rand() % {step} = 0) \
-         WHERE length(__partition) BETWEEN 1 AND {BORDER_DIGITS_MAX} ORDER BY __key LIMIT {SAMPLES_MAX}",
+    Sql(format!(
+        "SELECT __border FROM \
+         (SELECT CAST({text}, 'String') AS __border, tuple({}) AS __key FROM {} WHERE {} AND rand() % {step} = 0) \
+         WHERE length(__border) BETWEEN 1 AND {BORDER_DIGITS_MAX} ORDER BY __key LIMIT {SAMPLES_MAX}",
         elements.join(", "),
         everywhere(method, &method.mapping.old.name),
         in_partitions(partitions),
-    )
+    ))
 }
 
 /// `None` stands for all partitions.
@@ -55,4 +56,41 @@ fn is_below(elements: &[String], border: &Border) -> String {
         let value = format!("CAST(unhex({}), toTypeName({element}))", literal(digits));
         format!("(({element}) < {value} OR (({element}) = {value} AND {rest}))")
     })
+}
+
+/// The rows of one query.
+pub(super) struct Rows<'a> {
+    pub(super) method: &'a Method,
+    pub(super) keys: &'a Keys,
+    pub(super) crosses_shards: bool,
+    /// Follows the condition of each table, if the server does not hide deleted rows.
+    pub(super) undeleted: &'static str,
+    /// The uncopied rows of the target.
+    pub(super) new_rows: String,
+}
+
+impl Rows<'_> {
+    /// Selects the rows whose key this query covers.
+    pub(super) fn has_key(&self, key: &str, in_target: &str) -> String {
+        let text = |key: &str| format!("toString(tuple({key}))");
+        let hash = |key: &str| {
+            // A key has the same text in both tables, also if it has another type, but that is slow to hash.
+            let needs_text = self.method.has_nullable_key() || !self.method.compares_joined_keys();
+            format!("cityHash64({})", if needs_text { text(key) } else { key.to_owned() })
+        };
+        let both = Both { old: in_target, new: key };
+        let Both { old: wanted, new: own } = match self.keys {
+            Keys::Share { shares: 1, .. } => return in_range(self.keys.range()),
+            Keys::Share { share, shares, .. } => {
+                return format!("{} AND {} % {shares} = {share}", in_range(self.keys.range()), hash(key));
+            }
+            Keys::OfManyNewRows => both.map(hash),
+            // A set leaves out the keys that have a NULL.
+            Keys::OfNewRows if self.method.has_nullable_key() => both.map(text),
+            Keys::OfNewRows => both.map(str::to_owned),
+        };
+        // Only IN uses the primary key.
+        let test = if self.crosses_shards { "globalIn" } else { "in" };
+        format!("{test}(({own}), (SELECT {wanted} FROM {}))", self.new_rows)
+    }
 }

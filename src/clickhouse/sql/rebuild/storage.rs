@@ -3,10 +3,10 @@
 use super::blocks::{KEEPS_OFFSETS, WITH_DELETED_ROWS};
 use super::expiry::has_expired;
 use super::filter::{is_copied, matches, prewhere};
+use super::pieces::among;
 use super::ranges::in_partitions;
 use crate::clickhouse::sql::aftermath::drop_limit;
 use crate::clickhouse::sql::{Inner, Sql, literal, literals, table};
-use publication_protocol::driver::rebuild::port::RowFate;
 use publication_protocol::rebuild::method::Method;
 use publication_protocol::rebuild::space::crowding::PART_LIMITS;
 use publication_protocol::sql::parse::TableName;
@@ -75,20 +75,20 @@ pub(in crate::clickhouse) fn move_partition(name: &TableName, partition: &str, v
     ))
 }
 
-/// The answer to `Question::Partitions`.
-pub(super) fn new_partitions(method: &Method, step: u64) -> String {
+/// Gives the fields of an `Outlook`.
+pub(in crate::clickhouse) fn outlook(method: &Method, step: u64) -> Sql {
     let key = [method.new_partition_key(), vec!["0".to_owned()]].concat().join(", ");
-    format!(
-        "SELECT '' AS __partition, __rows, toUInt64(least(1000, ifNull(intDivOrZero(1000 * {step} * __count, \
-         (SELECT sum(total_rows) FROM system.tables WHERE {})), 1000))) AS __hash \
-         FROM (SELECT toUInt64(uniq(tuple(tuple({key})))) AS __rows, count() AS __count FROM {})",
-        super::among("name", std::slice::from_ref(&method.mapping.old.name)),
+    Sql(format!(
+        "SELECT __partitions, toUInt64(least(1000, ifNull(intDivOrZero(1000 * {step} * __count, \
+         (SELECT sum(total_rows) FROM system.tables WHERE {})), 1000))) AS __kept \
+         FROM (SELECT toUInt64(uniq(tuple(tuple({key})))) AS __partitions, count() AS __count FROM {})",
+        among("name", std::slice::from_ref(&method.mapping.old.name)),
         sample(method, step, is_copied(method), "")
-    )
+    ))
 }
 
-/// The answer to `Question::Successors`. It groups rows by the key first, because computing an id is slow.
-pub(super) fn successors(method: &Method, of: &BTreeSet<String>, step: u64) -> String {
+/// Gives each new partition with its rows from other old ones. It groups rows by the key first, because computing an id is slow.
+pub(in crate::clickhouse) fn successors(method: &Method, of: &BTreeSet<String>, step: u64) -> Sql {
     let key = method.new_partition_key();
     let names = Vec::from_iter((0..key.len()).map(|at| format!("__in{at}")));
     let selected = String::from_iter(key.iter().zip(&names).map(|(it, name)| format!(", {it} AS {name}")));
@@ -96,33 +96,28 @@ pub(super) fn successors(method: &Method, of: &BTreeSet<String>, step: u64) -> S
         names if names.is_empty() => ("'all'".to_owned(), String::new()),
         names => (format!("ifNull(partitionId({names}), '')"), format!(" GROUP BY {names}")),
     };
-    format!(
-        "SELECT CAST({id}, 'String') AS __partition, toUInt64(__all - __own) AS __rows, toUInt64(0) AS __hash FROM \
+    Sql(format!(
+        "SELECT CAST({id}, 'String') AS __partition, toUInt64(__all - __own) AS __others FROM \
          (SELECT count() AS __all, countIf({}) AS __own{selected} FROM {}) WHERE __own > 0 LIMIT 20000",
         in_partitions(Some(of)),
         sample(method, step, is_copied(method), &grouping)
-    )
+    ))
 }
 
-/// The answer to `Question::Losses`.
-pub(super) fn losses(method: &Method, step: u64, now_seconds: u64) -> String {
+/// Gives the fields of `Losses`.
+pub(in crate::clickhouse) fn losses(method: &Method, step: u64, now_seconds: u64) -> Sql {
     let matches = matches(method).unwrap_or_else(|| "1".to_owned());
     let is_null =
         method.filter.as_ref().map_or_else(|| "0".to_owned(), |filter| format!("isNull(({filter}))"));
     let expired = method.criteria.own_expiry.clone().map(|rules| has_expired(&rules, now_seconds));
     let fate = format!(
-        "multiIf({is_null}, '{}', NOT {matches}, '{}', {} AND NOT {}, '{}', '{}')",
-        RowFate::Null,
-        RowFate::Unmatched,
-        expired.new,
-        expired.old,
-        RowFate::Expired,
-        RowFate::Kept,
+        "multiIf({is_null}, 'null', NOT {matches}, 'unmatched', {} AND NOT {}, 'expired', 'kept')",
+        expired.new, expired.old
     );
-    format!(
-        "SELECT CAST({fate}, 'String') AS __partition, count() AS __rows, toUInt64(0) AS __hash FROM {}",
-        sample(method, step, None, " GROUP BY __partition")
-    )
+    Sql(format!(
+        "WITH {fate} AS __fate SELECT count(), countIf(__fate = 'unmatched'), countIf(__fate = 'null'), countIf(__fate = 'expired') FROM {}",
+        sample(method, step, None, "")
+    ))
 }
 
 /// Selects the rows that meet the condition, in one of `step` granules. The server reads no column of the others.

@@ -3,7 +3,8 @@
 use super::blocks::{WITH_DELETED_ROWS, has_offsets};
 use super::expiry::applies;
 use super::filter::{is_compared, prewhere};
-use super::hashes::{bits, key_values, landed_hash, of_columns, old_hash};
+use super::hashes::{bits, key_values, of_columns, old_hash};
+use super::shards::landed_hash;
 use crate::clickhouse::sql::{Sql, hashable, identifier, literals, table};
 use publication_protocol::rebuild::comparison::criteria::{Aggregate, Content, LAST_HOUR, hours};
 use publication_protocol::rebuild::method::Method;
@@ -137,7 +138,8 @@ pub(super) fn for_the_ledger(
 ) -> String {
     let part = if of_candidate { "''" } else { "_part" };
     format!(
-        "SELECT CAST(concat(toString(__expiry), ' ', __of), 'String') AS __partition, __rows, __hash FROM (SELECT {part} AS __of, {} AS __expiry, count() AS __rows, sum({}) AS __hash FROM {})",
+        "SELECT 'hour' AS __kind, CAST(__of, 'String') AS __part, CAST(__expiry, 'UInt64') AS __hour, __rows, __hash FROM \
+         (SELECT {part} AS __of, {} AS __expiry, count() AS __rows, sum({}) AS __hash FROM {})",
         hour(method, of_candidate, started_seconds),
         addend(method, server, of_candidate),
         rows(" GROUP BY __of, __expiry"),

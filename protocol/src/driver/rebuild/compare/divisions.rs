@@ -2,7 +2,7 @@
 
 use super::scope::{Scope, Shown};
 use super::step::Comparing;
-use crate::driver::rebuild::port::RebuildPort;
+use crate::driver::rebuild::port::{Rows, Statements};
 use crate::driver::rebuild::reader::Reader;
 use crate::driver::rebuild::stop::Step;
 use crate::rebuild::comparison::division::{Grouping, Keys, common_elements};
@@ -30,7 +30,7 @@ impl Divisions {
     /// Decides for the partitions that have none of the `results`. The others stay as they are.
     pub(super) async fn update<T>(
         &mut self,
-        step: &mut Comparing<'_, '_, impl RebuildPort>,
+        step: &mut Comparing<'_, '_, impl Statements + Rows>,
         results: &BTreeMap<Scope, T>,
     ) -> Step<()> {
         let (method, halvings) = (step.method, step.effort(None).halvings);

@@ -22,7 +22,7 @@ pub(super) use part_sums::{Batch, limit};
 use super::copier::Copier;
 use super::copy::{CopyState, correct, is_comparable};
 use super::pair::{Pair, sync_all};
-use super::port::{Logged, RebuildPort};
+use super::port::{Logged, RebuildPorts, Rows, Statements};
 use super::query_log::{Doubt, hidden_changes};
 use super::run::Run;
 use super::stop::{Step, Stop, waits};
@@ -62,7 +62,7 @@ impl Comparer {
     /// It gives the snapshot that it has used.
     pub(super) async fn before_the_pause(
         &mut self,
-        run: &mut Run<'_, impl RebuildPort>,
+        run: &mut Run<'_, impl Statements + Rows>,
         method: &Method,
         copy: &mut CopyState,
     ) -> Step<TableSnapshot> {
@@ -103,7 +103,7 @@ impl Comparer {
     /// If the tables are equal, it gives what each group's seal keeps for the audit. Otherwise it needs a newer snapshot.
     pub(super) async fn in_the_pause(
         &mut self,
-        run: &mut Run<'_, impl RebuildPort>,
+        run: &mut Run<'_, impl Statements + Rows>,
         method: &Method,
         copy: &mut CopyState,
         copiers: &[Copier<'_>],
@@ -139,7 +139,7 @@ impl Comparer {
     /// show a hidden change, and the next pass then compares those partitions again.
     pub(super) async fn follow_the_log(
         &mut self,
-        run: &Run<'_, impl RebuildPort>,
+        run: &Run<'_, impl RebuildPorts>,
         method: &Method,
         copy: &mut CopyState,
         snapshot: &TableSnapshot,
@@ -159,7 +159,7 @@ impl Comparer {
     }
 
     /// It is false while there is more to read, and fails if the tables differ.
-    async fn compare(&mut self, step: &mut Comparing<'_, '_, impl RebuildPort>) -> Step<bool> {
+    async fn compare(&mut self, step: &mut Comparing<'_, '_, impl Statements + Rows>) -> Step<bool> {
         step.copy.shortcuts.has_compared = true;
         let corrections = std::mem::replace(&mut self.corrections, step.run.record.corrections);
         if corrections != self.corrections && !step.method.dictionaries.is_empty() {

@@ -4,7 +4,7 @@
 use super::summed::{HourlySum, Summed};
 use crate::driver::rebuild::copy::ReadRows;
 use crate::driver::rebuild::failure::Failure;
-use crate::driver::rebuild::port::{Comparison, Effort, RebuildPort};
+use crate::driver::rebuild::port::{Comparison, Effort, Rows, Statements};
 use crate::driver::rebuild::reader::Reader;
 use crate::driver::rebuild::request::Request;
 use crate::observation::mutation::is_only_masked;
@@ -52,7 +52,7 @@ impl PartSums {
     /// Keeps what still holds for the parts that the table has now.
     pub(in crate::driver::rebuild) async fn follow(
         &mut self,
-        port: &impl RebuildPort,
+        port: &(impl Statements + Rows),
         server: &Server,
         table: &Table,
     ) -> Result<(), Finding> {
@@ -100,7 +100,7 @@ impl PartSums {
     /// Reads the parts that are not read yet for a while, and large ones in slices. It must [`follow`](Self::follow) the table first.
     pub(in crate::driver::rebuild) async fn read(
         &mut self,
-        reader: &Reader<'_, impl RebuildPort>,
+        reader: &Reader<'_, impl Statements + Rows>,
         table: &Table,
         started_seconds: u64,
         limit: Size,
@@ -138,7 +138,7 @@ impl PartSums {
     /// Reads the masked rows of the parts whose other rows are known. The server reads only the granules that have any.
     async fn read_masked(
         &mut self,
-        reader: &Reader<'_, impl RebuildPort>,
+        reader: &Reader<'_, impl Statements + Rows>,
         table: &Table,
         started_seconds: u64,
         effort: Effort,

@@ -8,7 +8,7 @@ use super::divisions::Divisions;
 use super::scope::{Scope, Shown, ask, first_batch, unseen_rows};
 use super::step::{Comparing, Coverage, Difference, Progress};
 use crate::driver::rebuild::copy::Work;
-use crate::driver::rebuild::port::{Reading, RebuildPort};
+use crate::driver::rebuild::port::{Process, Reading, Rows, Statements};
 use crate::driver::rebuild::stop::{Step, waits};
 use crate::rebuild::changes::Partitions;
 use crate::rebuild::risk::Risk;
@@ -51,7 +51,10 @@ struct Equal {
 
 impl MergedPartitions {
     /// Sends one query for each set of linked groups in which a scope is due.
-    pub(super) async fn compare(&mut self, step: &mut Comparing<'_, '_, impl RebuildPort>) -> Step<Progress> {
+    pub(super) async fn compare(
+        &mut self,
+        step: &mut Comparing<'_, '_, impl Statements + Rows>,
+    ) -> Step<Progress> {
         self.divisions.update(step, &self.equal).await?;
         let all = self.divisions.scopes(step);
         self.keep_what_holds(step, &all);
@@ -147,7 +150,7 @@ impl MergedPartitions {
     }
 
     /// Forgets the results of the scopes that have changed in a way which the proofs of the chunks do not cover.
-    fn keep_what_holds(&mut self, step: &mut Comparing<'_, '_, impl RebuildPort>, all: &[Shown]) {
+    fn keep_what_holds(&mut self, step: &mut Comparing<'_, '_, impl Statements>, all: &[Shown]) {
         let (doubts, mut earlier) = (step.copy.cleaner.doubts.take(), std::mem::take(&mut self.equal));
         // Only with this risk may a server lack the query log that would show a hidden change.
         let may_lack_the_log = step.run.request.accepted.contains(&Risk::LostInserts);
@@ -190,7 +193,7 @@ impl MergedPartitions {
     /// These are the scopes without a result, and as many changed ones as take little time, the smallest first.
     fn due_in_the_pause<'a>(
         &self,
-        step: &Comparing<'_, '_, impl RebuildPort>,
+        step: &Comparing<'_, '_, impl Statements>,
         all: &'a [Shown],
     ) -> Vec<&'a Shown> {
         let mut changed = Vec::from_iter(all.iter().filter(|it| self.has_changed(it)));
@@ -205,7 +208,7 @@ impl MergedPartitions {
     }
 
     /// From when on the query logs must vouch for the scopes that have changed, and are not compared in the pause.
-    pub(super) fn changed_since_ms(&self, step: &Comparing<'_, '_, impl RebuildPort>) -> Option<u64> {
+    pub(super) fn changed_since_ms(&self, step: &Comparing<'_, '_, impl Statements>) -> Option<u64> {
         let all = self.divisions.scopes(step);
         let coming = if step.is_paused() { Vec::new() } else { self.due_in_the_pause(step, &all) };
         let coming = BTreeSet::from_iter(coming.iter().map(|it| &it.scope));
@@ -220,7 +223,7 @@ impl MergedPartitions {
         }
     }
 
-    pub(super) fn count(&self, step: &Comparing<'_, '_, impl RebuildPort>, compared: &mut Compared) {
+    pub(super) fn count(&self, step: &Comparing<'_, '_, impl Process>, compared: &mut Compared) {
         for now in self.divisions.scopes(step) {
             let Some(equal) = self.equal.get(&now.scope) else { continue };
             let arrived = now.candidate_rows.saturating_sub(equal.shown.candidate_rows);

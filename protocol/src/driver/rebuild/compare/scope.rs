@@ -2,7 +2,7 @@
 
 use super::step::{Comparing, WHOLE_TABLE};
 use crate::driver::rebuild::failure::{Failure, hidden_rows};
-use crate::driver::rebuild::port::{Comparison, Merging, Reading, RebuildPort};
+use crate::driver::rebuild::port::{Comparison, Merging, Reading, Rows, Statements};
 use crate::driver::rebuild::reader::Reader;
 use crate::observation::parts::{Ends, Part, Parts};
 use crate::observation::rebuild::Both;
@@ -143,7 +143,7 @@ fn read_together(record: &Rebuild, group: usize) -> Range<usize> {
 
 /// The first scope, and those after it that fit into the same query.
 pub(super) fn first_batch<'a>(
-    step: &Comparing<'_, '_, impl RebuildPort>,
+    step: &Comparing<'_, '_, impl Statements>,
     due: &'a [&'a Shown],
 ) -> &'a [&'a Shown] {
     let (rows_max, halvings) = (step.run.request.threshold(ROWS_MAX), step.effort(None).halvings);
@@ -157,7 +157,7 @@ pub(super) fn first_batch<'a>(
 }
 
 pub(super) async fn ask(
-    step: &Comparing<'_, '_, impl RebuildPort>,
+    step: &Comparing<'_, '_, impl Statements + Rows>,
     batch: &[&Shown],
 ) -> Result<Vec<Reading>, Failure> {
     let Scope { group, partition, keys } = &batch[0].scope;

@@ -3,7 +3,7 @@
 use crate::driver::rebuild::copier::Copier;
 use crate::driver::rebuild::copy::{CopyState, Work};
 use crate::driver::rebuild::failure::{Failure, hidden_rows};
-use crate::driver::rebuild::port::{Effort, RebuildPort};
+use crate::driver::rebuild::port::{Effort, Statements};
 use crate::driver::rebuild::run::Run;
 use crate::driver::rebuild::stop::waits;
 use crate::rebuild::changes::Partitions;
@@ -49,7 +49,7 @@ pub(super) struct Difference {
     pub(super) what: &'static str,
 }
 
-impl<'a, 'r, P: RebuildPort> Comparing<'a, 'r, P> {
+impl<'a, 'r, P: Statements> Comparing<'a, 'r, P> {
     pub(super) fn new(
         run: &'a Run<'r, P>,
         method: &'a Method,

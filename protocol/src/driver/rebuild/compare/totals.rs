@@ -6,7 +6,7 @@ use super::step::{Comparing, Coverage, Difference, Progress, WHOLE_TABLE};
 use crate::driver::rebuild::copier::Copier;
 use crate::driver::rebuild::copy::Work;
 use crate::driver::rebuild::failure::hidden_rows;
-use crate::driver::rebuild::port::RebuildPort;
+use crate::driver::rebuild::port::{Rows, Statements};
 use crate::driver::rebuild::reader::Reader;
 use crate::driver::rebuild::stop::Step;
 use crate::observation::rebuild::{Both, Table};
@@ -30,7 +30,10 @@ struct GroupSums {
 }
 
 impl Totals {
-    pub(super) async fn compare(&mut self, step: &mut Comparing<'_, '_, impl RebuildPort>) -> Step<Progress> {
+    pub(super) async fn compare(
+        &mut self,
+        step: &mut Comparing<'_, '_, impl Statements + Rows>,
+    ) -> Step<Progress> {
         if !step.method.adds_up() && !step.method.runs_views() {
             return Ok(Progress::Equal);
         }
@@ -55,7 +58,7 @@ impl Totals {
     }
 
     /// Reads some more of each table that has unread parts.
-    async fn read(&mut self, step: &mut Comparing<'_, '_, impl RebuildPort>) -> Step<Batch> {
+    async fn read(&mut self, step: &mut Comparing<'_, '_, impl Statements + Rows>) -> Step<Batch> {
         let (run, copiers) = (step.run, step.copiers);
         (0..copiers.len()).for_each(|at| _ = self.0.entry(at).or_default());
         let limit = part_sums::limit(run.request, run.request.max_chunk_rows.filter(|_| !step.is_paused()));
@@ -107,7 +110,7 @@ impl Totals {
     /// Gives `None` unless every part is read.
     fn between_tables(
         &self,
-        step: &Comparing<'_, '_, impl RebuildPort>,
+        step: &Comparing<'_, '_, impl Statements>,
         groups: Range<usize>,
     ) -> Option<Vec<Difference>> {
         let mut totals: BTreeMap<&str, Both<Sum>> = BTreeMap::new();
@@ -133,7 +136,7 @@ impl Totals {
     /// Gives `None` unless every part is read.
     fn with_ledger(
         &self,
-        step: &Comparing<'_, '_, impl RebuildPort>,
+        step: &Comparing<'_, '_, impl Statements>,
         groups: Range<usize>,
     ) -> Option<Vec<Difference>> {
         let (first_hour, kept) = (step.first_hour(), &step.run.record.flow.origin.views()?.kept);
@@ -177,7 +180,7 @@ impl Totals {
     }
 
     /// The sum that the audit compares. A dictionary may have changed by then.
-    pub(super) fn of_target(&self, step: &Comparing<'_, '_, impl RebuildPort>, group: usize) -> Option<Sum> {
+    pub(super) fn of_target(&self, step: &Comparing<'_, '_, impl Statements>, group: usize) -> Option<Sum> {
         self.of_sources(step, group, step.first_hour())
             .filter(|_| step.method.adds_up() && step.method.dictionaries.is_empty())
     }
@@ -187,7 +190,7 @@ impl Totals {
         self.0.entry(group).or_default().sources.entry(0).or_default()
     }
 
-    pub(super) fn count(&self, step: &Comparing<'_, '_, impl RebuildPort>, compared: &mut Compared) {
+    pub(super) fn count(&self, step: &Comparing<'_, '_, impl Statements>, compared: &mut Compared) {
         for &at in self.0.keys() {
             let rows = |first_hour: u64| self.of_sources(step, at, first_hour).unwrap_or_default().rows;
             compared.rows += rows(step.first_hour());

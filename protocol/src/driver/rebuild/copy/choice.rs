@@ -3,7 +3,7 @@
 use super::pace::Work;
 use super::round::Round;
 use super::shortcuts::{FIRST_CHUNK, LARGE_ROWS, lasts};
-use crate::driver::rebuild::port::{Question, RebuildPort};
+use crate::driver::rebuild::port::{Rows, Sought, Statements};
 use crate::driver::rebuild::stop::{Step, Stop};
 use crate::observation::parts::Ends;
 use crate::rebuild::chunks::chunk::{ByShard, Chunk, Limit};
@@ -14,7 +14,10 @@ use crate::record::rebuild::{Group, Stage};
 const LONG_EXPIRED_SECONDS: u64 = 2 * 86_400;
 
 /// Returns the next chunk of each replica group, or `None` for a group that has copied all blocks below its entry in `goals`.
-pub(super) fn next_chunks(round: &Round<'_, '_, impl RebuildPort>, goals: &[Ends]) -> Vec<Option<Chunk>> {
+pub(super) fn next_chunks(
+    round: &Round<'_, '_, impl Statements + Rows>,
+    goals: &[Ends],
+) -> Vec<Option<Chunk>> {
     let Round { run, method, .. } = round;
     // In a rebalance, all other groups wait while one copies a large part in slices. If that part is merged away, every group has
     // to go back to before the first slice, and the wait limits that loss to one part each.
@@ -40,7 +43,7 @@ pub(super) fn next_chunks(round: &Round<'_, '_, impl RebuildPort>, goals: &[Ends
 /// Returns the chunks of `next_chunks`, after checking with queries what the list of parts cannot show: whether a large part has
 /// any row that matches the filter, and whether a chunk that skips its sort really has each key only once.
 pub(super) async fn confirmed_chunks(
-    round: &mut Round<'_, '_, impl RebuildPort>,
+    round: &mut Round<'_, '_, impl Statements + Rows>,
     goals: &[Ends],
 ) -> Step<Vec<Option<Chunk>>> {
     let (method, mut chunks) = (round.method, next_chunks(round, goals));
@@ -49,14 +52,14 @@ pub(super) async fn confirmed_chunks(
         if method.filter.is_some() && chunk.slice.as_ref().is_some_and(|it| it.offsets.start == 0) {
             // If no row of this part matches `spec.where`, take the part as one empty chunk instead of in many slices (Y-18).
             let whole = Chunk { slice: None, is_excluded: true, skips_sort: false, ..chunk.clone() };
-            if !finds(round, at, &whole, Question::Matching).await? {
+            if !finds(round, at, &whole, Sought::Matching).await? {
                 *chunk = whole;
             }
         }
         let shows_a_wrong_order = method.compares_every_value()
             && lasts(method, chunk, &copier.source, copier.server.now_seconds())
             && !round.shortcuts.has_compared;
-        if chunk.skips_sort && !shows_a_wrong_order && finds(round, at, chunk, Question::Repeating).await? {
+        if chunk.skips_sort && !shows_a_wrong_order && finds(round, at, chunk, Sought::Repeating).await? {
             round.shortcuts.unmerged.extend(chunk.ranges.keys().cloned());
             return Err(Stop::Later(0, None));
         }
@@ -65,19 +68,19 @@ pub(super) async fn confirmed_chunks(
 }
 
 async fn finds(
-    round: &mut Round<'_, '_, impl RebuildPort>,
+    round: &mut Round<'_, '_, impl Statements + Rows>,
     at: usize,
     chunk: &Chunk,
-    question: fn(Chunk) -> Question,
+    sought: fn(Chunk) -> Sought,
 ) -> Step<bool> {
     let effort = round.pace.effort(Work::Copy, round.run.throttle());
-    match round.reader(at).read(question(chunk.clone()), effort).await {
-        Ok(found) => Ok(!found.is_empty()),
+    match round.reader(at).finds(sought(chunk.clone()), effort).await {
+        Ok(found) => Ok(found),
         Err(failure) => Err(round.failed(Work::Copy, "the copy", at, chunk, failure).await),
     }
 }
 
-fn limit(round: &Round<'_, '_, impl RebuildPort>, is_sorted: bool) -> Limit {
+fn limit(round: &Round<'_, '_, impl Statements>, is_sorted: bool) -> Limit {
     let Round { run, method, .. } = round;
     let is_small = !run.record.has_copied() && round.shortcuts.may_skip_checksums(method, &run.record);
     let max_rows = run.request.max_chunk_rows.into_iter().chain(is_small.then_some(FIRST_CHUNK.rows)).min();
@@ -93,7 +96,7 @@ fn limit(round: &Round<'_, '_, impl RebuildPort>, is_sorted: bool) -> Limit {
 /// Returns a chunk that can be inserted without ORDER BY, if one is safe and large enough. It has only one merged part of each
 /// partition, so each key occurs once and the order of the rows does not matter.
 fn without_a_sort(
-    round: &Round<'_, '_, impl RebuildPort>,
+    round: &Round<'_, '_, impl Statements>,
     at: usize,
     goal: &Ends,
     sorted: &Chunk,
@@ -121,7 +124,7 @@ fn without_a_sort(
 
 /// For a rebalance of a ReplacingMergeTree, this returns the blocks of each shard that may reach the candidate before this chunk
 /// or together with it. The chunk must not replace their rows. Later blocks need no care, because the last insert wins (Y-14).
-fn rivals(round: &Round<'_, '_, impl RebuildPort>, goals: &[Ends], chunk: &Chunk) -> ByShard {
+fn rivals(round: &Round<'_, '_, impl Statements + Rows>, goals: &[Ends], chunk: &Chunk) -> ByShard {
     round.by_shard(|at| {
         let group = &round.run.record.groups[at];
         let end = |id: &String| group.watermark(id).end.max(goals[at].get(id).copied().unwrap_or(0));

@@ -8,8 +8,11 @@ use super::pace::Work;
 use super::round::Round;
 use super::setback::correct;
 use crate::driver::rebuild::copier::Copier;
+use crate::driver::rebuild::failure::Failure;
 use crate::driver::rebuild::failure::{done, result_of};
-use crate::driver::rebuild::port::{Change, Deletion, Question, RebuildPort, Tally};
+use crate::driver::rebuild::port::{
+    Change, CountOf, Deletion, Process, Queries, Rows, Sought, Statements, Tables,
+};
 use crate::driver::rebuild::stop::{Step, waits};
 use crate::observation::parts::Parts;
 use crate::observation::rebuild::Both;
@@ -23,6 +26,7 @@ use crate::rebuild::chunks::tails::Tails;
 use crate::rebuild::method::Method;
 use crate::rebuild::space::storage::Storage;
 use crate::record::rebuild::{Group, Rebuild, Stage};
+use crate::types::finding::Finding;
 use crate::types::rule::Rule;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -85,7 +89,7 @@ impl Cleaner {
     /// Returns true if there were any.
     pub(super) async fn delete_unproved(
         &mut self,
-        round: &mut Round<'_, '_, impl RebuildPort>,
+        round: &mut Round<'_, '_, impl Statements + Rows>,
         tails: &mut [Tails],
     ) -> Step<bool> {
         let (method, copiers) = (round.method, round.copiers);
@@ -169,7 +173,7 @@ impl Cleaner {
 
     async fn send(
         &mut self,
-        round: &mut Round<'_, '_, impl RebuildPort>,
+        round: &mut Round<'_, '_, impl Statements + Rows>,
         deletes: Vec<(usize, Change)>,
     ) -> Step<()> {
         let sent =
@@ -189,7 +193,7 @@ impl Cleaner {
         Ok(())
     }
 
-    fn can_mask(&mut self, round: &mut Round<'_, '_, impl RebuildPort>) -> bool {
+    fn can_mask(&mut self, round: &mut Round<'_, '_, impl Process>) -> bool {
         if round.method.mapping.new.forbids_masks && self.cannot_mask.is_none() {
             self.stop_masking(round, "the new table has a projection");
         }
@@ -207,7 +211,7 @@ impl Cleaner {
 
     /// Marks copied rows to be deleted and copied again after a merge in the source. That is needed if the merge has replaced a
     /// part that was being copied in slices, or has combined copied rows with uncopied ones.
-    fn follow_merges(round: &mut Round<'_, '_, impl RebuildPort>, linked: Range<usize>, tails: &mut [Tails]) {
+    fn follow_merges(round: &mut Round<'_, '_, impl Process>, linked: Range<usize>, tails: &mut [Tails]) {
         let (method, is_paused) = (round.method, round.run.record.stage == Stage::Paused);
         let left_bytes = round.run.request.threshold(tails::BYTES);
         let groups = &mut round.run.record.groups[linked.clone()];
@@ -236,7 +240,7 @@ impl Cleaner {
     /// DELETEs explain a change and can be repeated on the candidate, this returns those DELETEs instead.
     async fn follow_source(
         &mut self,
-        round: &mut Round<'_, '_, impl RebuildPort>,
+        round: &mut Round<'_, '_, impl Statements + Rows>,
         at: usize,
     ) -> Step<Option<Replay>> {
         let (reader, Copier { server, tables, source, .. }) = (round.reader(at), &round.copiers[at]);
@@ -300,7 +304,7 @@ impl Cleaner {
 
 /// If a source part has vanished while it was copied in slices, this waits for the candidate's running merges. Only their result
 /// shows whether the slices can still be deleted separately, and a wrong guess would restart the whole copy.
-async fn wait_for_merges_of_lost_slices(round: &Round<'_, '_, impl RebuildPort>) -> Step<()> {
+async fn wait_for_merges_of_lost_slices(round: &Round<'_, '_, impl Tables>) -> Step<()> {
     let has_lost = |(group, copier): (&Group, &Copier<'_>)| {
         group.sliced.as_ref().is_some_and(|it| it.part_in(&copier.source).is_none())
     };
@@ -339,7 +343,7 @@ fn uncounted_rows(group: &Group, new: &Parts) -> Deletion {
 
 /// Returns as much of `rows` as one DELETE can list. Returns `None` only if queries find none of `rows` in the candidate.
 async fn next_to_delete(
-    round: &mut Round<'_, '_, impl RebuildPort>,
+    round: &mut Round<'_, '_, impl Statements + Rows>,
     at: usize,
     mut rows: Deletion,
 ) -> Step<Option<Deletion>> {
@@ -359,31 +363,47 @@ async fn next_to_delete(
 
 /// Checks that the disks have room for an ALTER DELETE, which rewrites the remaining rows of each part that it touches. A query
 /// counts those rows only if a volume has no room for a second copy of all its candidate parts (Y-19).
-async fn check_room(round: &mut Round<'_, '_, impl RebuildPort>, at: usize, rows: &Deletion) -> Step<()> {
+async fn check_room(
+    round: &mut Round<'_, '_, impl Statements + Rows>,
+    at: usize,
+    rows: &Deletion,
+) -> Step<()> {
     const WHAT: &str = "a DELETE";
     if round.room.check(WHAT, |volume| volume.used.new.min(REWRITTEN_BYTES_MAX)).is_ok() {
         return Ok(());
     }
-    let rewritten = ask(round, at, Question::Rewritten(rows.clone())).await?.iter().map(|it| it.rows).sum();
+    let (reader, effort) = (round.reader(at), round.pace.effort(Work::Copy, None));
+    let rewritten = reader.timed(reader.with(effort).count(CountOf::Rewritten(rows.clone()))).await;
+    let rewritten = rewritten.map_err(|it| query_failed(round, at, it))?;
     let copier = &round.copiers[at];
     let all_bytes = round.room.servers.get(&copier.server.uuid).map_or(0, Storage::candidate_bytes);
     let bytes = scaled(all_bytes, rewritten, copier.parts().new.rows()).min(REWRITTEN_BYTES_MAX);
     Ok(round.room.check(WHAT, |volume| volume.used.new.min(bytes))?)
 }
 
-async fn has_rows(round: &mut Round<'_, '_, impl RebuildPort>, at: usize, rows: &Deletion) -> Step<bool> {
-    Ok(*rows != Deletion::default() && !ask(round, at, Question::Undeleted(rows.clone())).await?.is_empty())
+async fn has_rows(
+    round: &mut Round<'_, '_, impl Statements + Rows>,
+    at: usize,
+    rows: &Deletion,
+) -> Step<bool> {
+    if *rows == Deletion::default() {
+        return Ok(false);
+    }
+    let found =
+        round.reader(at).finds(Sought::Undeleted(rows.clone()), round.pace.effort(Work::Copy, None)).await;
+    Ok(found.map_err(|it| query_failed(round, at, it))?)
 }
 
 /// Returns the target's partitions for which the candidate may still have rows that the target's TTL has deleted.
 async fn with_expired_rows(
-    round: &mut Round<'_, '_, impl RebuildPort>,
+    round: &mut Round<'_, '_, impl Statements + Rows>,
     groups: Range<usize>,
 ) -> Step<Partitions> {
     let mut partitions = Partitions::new();
     for at in groups.clone() {
-        let question = Question::Outlived { now_seconds: round.copiers[at].server.now_seconds() };
-        partitions.extend(ask(round, at, question).await?.into_iter().map(|it| it.partition));
+        let (reader, effort) = (round.reader(at), round.pace.effort(Work::Copy, None));
+        let outlived = reader.timed(reader.with(effort).outlived(reader.server.now_seconds())).await;
+        partitions.extend(outlived.map_err(|it| query_failed(round, at, it))?);
     }
     if !partitions.is_empty() && round.method.old_partition.is_none() {
         let copied = round.run.record.groups[groups].iter().flat_map(|it| it.copied.keys());
@@ -392,9 +412,6 @@ async fn with_expired_rows(
     Ok(partitions)
 }
 
-async fn ask(round: &mut Round<'_, '_, impl RebuildPort>, at: usize, question: Question) -> Step<Vec<Tally>> {
-    let answer = round.reader(at).read(question, round.pace.effort(Work::Copy, None)).await;
-    Ok(answer.map_err(|it| {
-        round.pace.failed(Work::Copy, "a query of the candidate", round.copiers[at].server, it)
-    })?)
+fn query_failed<P>(round: &mut Round<'_, '_, P>, at: usize, failure: Failure) -> Finding {
+    round.pace.failed(Work::Copy, "a query of the candidate", round.copiers[at].server, failure)
 }

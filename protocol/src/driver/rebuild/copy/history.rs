@@ -8,7 +8,7 @@ use super::pace::{Pace, Work};
 use super::search::{new_keys, rows_max};
 use crate::driver::rebuild::copier::{Copier, members};
 use crate::driver::rebuild::pair::{Pair, sync_all};
-use crate::driver::rebuild::port::{Question, RebuildPort, Tally};
+use crate::driver::rebuild::port::{LostHistory, Queries, Rows, Statements};
 use crate::driver::rebuild::reader::Reader;
 use crate::driver::rebuild::run::Run;
 use crate::driver::rebuild::stop::Step;
@@ -82,7 +82,7 @@ impl Comparison {
     /// parts that are left for the pause.
     pub(in crate::driver::rebuild) async fn compare(
         &mut self,
-        run: &Run<'_, impl RebuildPort>,
+        run: &Run<'_, impl Statements + Rows>,
         method: &Method,
         copiers: &[Copier<'_>],
         pace: &mut Pace,
@@ -103,10 +103,9 @@ impl Comparison {
         }
         let is_final = found.is_empty() || !lacks_tails(run, method).await?;
         self.judged = copiers.iter().map(|it| it.tables.old.parts.ends.clone()).collect();
-        for Tally { partition, hash, .. } in found {
-            let cause = Loss::ALL.get(hash as usize);
-            if is_final || cause == Some(&Loss::Expiring) {
-                self.causes.extend(cause.map(Loss::to_string));
+        for LostHistory { partition, cause } in found {
+            if is_final || cause == Loss::Expiring {
+                self.causes.insert(cause.to_string());
                 self.lost.insert(partition);
             } else {
                 // The missing rows may come from source parts that are not copied yet,
@@ -120,11 +119,11 @@ impl Comparison {
     /// Searches the target's parts that are not checked yet for keys whose data the candidate lacks.
     async fn search(
         &mut self,
-        run: &Run<'_, impl RebuildPort>,
+        run: &Run<'_, impl Statements + Rows>,
         method: &Method,
         copiers: &[Copier<'_>],
         pace: &mut Pace,
-    ) -> Step<Vec<Tally>> {
+    ) -> Step<Vec<LostHistory>> {
         let all_shards = if self.reach == Reach::AllShards { across(run, copiers).await? } else { None };
         let mut found = Vec::new();
         for (at, copier) in copiers.iter().enumerate() {
@@ -156,7 +155,7 @@ impl Comparison {
             for keys in each.map_err(|it| pace.failed(Work::Scan, what, copier.server, it))? {
                 let ask = |across| {
                     let keys = keys.clone();
-                    reader.read(Question::Lost { ranges: ranges.clone(), keys, now_seconds, across }, effort)
+                    reader.timed(reader.with(effort).lost_history(ranges.clone(), keys, now_seconds, across))
                 };
                 let mut answer = ask(all_shards.clone()).await;
                 if all_shards.is_some()
@@ -185,7 +184,7 @@ fn dividing_elements(method: &Method) -> Vec<String> {
 
 /// Syncs all replicas, and returns what a query across all shards needs. Returns `None` unless each
 /// shard is exactly one replica group.
-async fn across(run: &Run<'_, impl RebuildPort>, copiers: &[Copier<'_>]) -> Step<Option<Across>> {
+async fn across(run: &Run<'_, impl Statements>, copiers: &[Copier<'_>]) -> Step<Option<Across>> {
     let names = &run.record.names;
     let members = members(run.port, names).await?.members;
     let shards = BTreeMap::from_iter(members.iter().map(|it| (&it.server_uuid, u64::from(it.shard))));
@@ -202,7 +201,7 @@ async fn across(run: &Run<'_, impl RebuildPort>, copiers: &[Copier<'_>]) -> Step
 }
 
 /// Whether the source of a view still has uncopied rows that may be waiting for the pause of inserts.
-async fn lacks_tails(run: &Run<'_, impl RebuildPort>, method: &Method) -> Step<bool> {
+async fn lacks_tails(run: &Run<'_, impl Statements + Rows>, method: &Method) -> Step<bool> {
     if run.record.stage == Stage::Paused {
         return Ok(false);
     }

@@ -7,7 +7,7 @@ use super::search::Search;
 use super::setback::correct;
 use crate::driver::rebuild::copier::Copier;
 use crate::driver::rebuild::failure::Failure;
-use crate::driver::rebuild::port::RebuildPort;
+use crate::driver::rebuild::port::{Rows, Statements};
 use crate::driver::rebuild::run::Run;
 use crate::driver::rebuild::stop::{Step, Stop};
 use crate::observation::parts::Ends;
@@ -37,7 +37,7 @@ impl Scanner {
     /// `committed` is like `goals`, but includes the newest parts, which are left for the pause.
     pub(super) async fn scan(
         &mut self,
-        round: &mut Round<'_, '_, impl RebuildPort>,
+        round: &mut Round<'_, '_, impl Statements + Rows>,
         goals: &[Ends],
         committed: &[Ends],
     ) -> Step<Vec<Ends>> {
@@ -127,7 +127,7 @@ impl Scanner {
 
 /// Runs the key scans of all replica groups concurrently, and reports the progress of long ones.
 async fn run_all<'a>(
-    round: &mut Round<'_, '_, impl RebuildPort>,
+    round: &mut Round<'_, '_, impl Statements + Rows>,
     searches: &[Search<'a>],
 ) -> Vec<Result<Option<&'a Scan>, Failure>> {
     let (is_long, total) = (round.run.view.is_proving, searches.iter().map(Search::all_rows).sum());
@@ -154,7 +154,7 @@ async fn run_all<'a>(
 /// Fails the rebuild because a key scan has found a bad row, with one exception. A collapsing row may look uncancelled only
 /// because a merge or a DELETE removed its counterpart during the scan. If the source has changed, the next round scans again.
 async fn fail_unless_overtaken(
-    round: &Round<'_, '_, impl RebuildPort>,
+    round: &Round<'_, '_, impl Statements + Rows>,
     search: &Search<'_>,
     scan: &Scan,
 ) -> Step<()> {

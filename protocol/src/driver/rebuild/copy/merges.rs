@@ -6,7 +6,7 @@ use super::room::Room;
 use crate::authority::local::LocalOutcome;
 use crate::driver::rebuild::copier::Copier;
 use crate::driver::rebuild::pair::Pair;
-use crate::driver::rebuild::port::{RebuildPort, Statement};
+use crate::driver::rebuild::port::{Statement, Statements, Tables};
 use crate::driver::rebuild::run::Run;
 use crate::driver::rebuild::settings;
 use crate::driver::rebuild::stop::{Step, waits};
@@ -56,7 +56,7 @@ impl Merges {
     /// that the round has to read the tables again. While the copy has to wait for merges, this returns an error that says so.
     pub(super) async fn hold(
         &mut self,
-        run: &mut Run<'_, impl RebuildPort>,
+        run: &mut Run<'_, impl Statements>,
         snapshot: &TableSnapshot,
         room: &mut Room,
     ) -> Step<bool> {
@@ -116,7 +116,7 @@ impl Merges {
         !self.is_ahead
     }
 
-    async fn largest_pile(&mut self, run: &Run<'_, impl RebuildPort>, pairs: &[Pair<'_>]) -> Step<usize> {
+    async fn largest_pile(&mut self, run: &Run<'_, impl Tables>, pairs: &[Pair<'_>]) -> Step<usize> {
         let now = pairs.iter().map(|it| pile(&it.tables.new.parts, &BTreeMap::new())).max().unwrap_or(0);
         let mut soon = now;
         if !self.has_caught_up && now > self.settled + PILE_MAX / 2 {
@@ -150,7 +150,7 @@ impl Merges {
 
 /// Sends OPTIMIZE to each replicated candidate, so that its merges start at once. Other tables look for merges after each ALTER
 /// anyway. A failure is harmless, because the merges then only start later.
-async fn start_merges(run: &mut Run<'_, impl RebuildPort>, pairs: &[Pair<'_>]) -> Step<Vec<LocalOutcome>> {
+async fn start_merges(run: &mut Run<'_, impl Statements>, pairs: &[Pair<'_>]) -> Step<Vec<LocalOutcome>> {
     let mut orders = Vec::new();
     for Pair { server, tables } in Pair::first_of_candidates(pairs) {
         if tables.new.keeper_path.is_some() {

@@ -22,7 +22,7 @@ mod transfer;
 use super::copier::Copier;
 use super::dictionaries::{Dictionaries, check_agreement};
 use super::pair::Pair;
-use super::port::RebuildPort;
+use super::port::{Process, RebuildPorts, Rows, Statements, Tables};
 use super::run::Run;
 use super::stop::Step;
 use super::stop::waits;
@@ -100,7 +100,7 @@ impl CopyState {
     /// views, and a rebalance for each of its passes.
     pub(super) async fn round(
         &mut self,
-        run: &mut Run<'_, impl RebuildPort>,
+        run: &mut Run<'_, impl RebuildPorts>,
         method: &Method,
     ) -> Step<RoundEnd> {
         let first = run.snapshot().await;
@@ -144,7 +144,7 @@ impl CopyState {
     /// group and partition, the block number at which to stop.
     async fn copy(
         &mut self,
-        run: &mut Run<'_, impl RebuildPort>,
+        run: &mut Run<'_, impl RebuildPorts>,
         method: &Method,
         copiers: &[Copier<'_>],
         mut goals: Vec<Ends>,
@@ -214,7 +214,7 @@ impl CopyState {
     /// Returns true if it moved any (Y-19).
     async fn move_the_rest(
         &mut self,
-        run: &mut Run<'_, impl RebuildPort>,
+        run: &mut Run<'_, impl Statements + Rows>,
         method: &Method,
         snapshot: &TableSnapshot,
     ) -> Step<bool> {
@@ -232,7 +232,7 @@ impl CopyState {
     /// Starts the whole copy again if a dictionary has changed since rows were copied with it. Returns true in that case (Y-1).
     async fn follow_dictionaries(
         &mut self,
-        run: &mut Run<'_, impl RebuildPort>,
+        run: &mut Run<'_, impl Tables + Rows>,
         method: &Method,
         copiers: &[Copier<'_>],
     ) -> Step<bool> {
@@ -281,7 +281,7 @@ fn of_method(method: &Method, all: &[Ends]) -> Vec<Ends> {
     own
 }
 
-fn show_progress(run: &mut Run<'_, impl RebuildPort>, method: &Method, copiers: &[Copier<'_>]) {
+fn show_progress(run: &mut Run<'_, impl Statements + Rows>, method: &Method, copiers: &[Copier<'_>]) {
     let left = run.record.groups.iter().zip(copiers).map(|(group, copier)| left(group, &copier.source));
     run.view.rows_left = left.clone().map(|it| it.rows).sum();
     run.view.bytes_left = left.map(|it| it.bytes).sum();
@@ -305,7 +305,7 @@ fn show_progress(run: &mut Run<'_, impl RebuildPort>, method: &Method, copiers: 
 
 /// Lowers the block at which each partition's copy stops, so that a busy partition's newest parts are left until inserts are
 /// paused. Returns the bytes that this leaves, in the replica group that has the most.
-fn leave_the_tails(round: &Round<'_, '_, impl RebuildPort>, tails: &[Tails], goals: &mut [Ends]) -> u64 {
+fn leave_the_tails(round: &Round<'_, '_, impl Rows>, tails: &[Tails], goals: &mut [Ends]) -> u64 {
     let record = &round.run.record;
     let mut bytes = vec![0; goals.len()];
     for (at, goal) in goals.iter_mut().enumerate() {
@@ -328,7 +328,7 @@ fn leave_the_tails(round: &Round<'_, '_, impl RebuildPort>, tails: &[Tails], goa
 /// is still on its bulk, this lowers `scanned` and `goals` to the end of the scanned bulk, because no further scan runs until the
 /// tails are copied. Returns false if copied tails must first be deleted to let more bulk go before them (Y-3).
 fn put_the_bulk_first(
-    round: &mut Round<'_, '_, impl RebuildPort>,
+    round: &mut Round<'_, '_, impl Process>,
     scanned: &mut [Ends],
     goals: &mut [Ends],
 ) -> bool {

@@ -6,7 +6,7 @@ use super::room::Room;
 use crate::authority::local::LocalOutcome;
 use crate::driver::rebuild::failure::{result_of, retried};
 use crate::driver::rebuild::pair::Pair;
-use crate::driver::rebuild::port::{RebuildPort, Statement};
+use crate::driver::rebuild::port::{Rows, Statement, Statements};
 use crate::driver::rebuild::reader::Reader;
 use crate::driver::rebuild::run::Run;
 use crate::driver::rebuild::stop::{Step, Stop, waits};
@@ -52,7 +52,7 @@ impl Mover {
     /// Returns true if there were any to move.
     pub(super) async fn move_cold_rows(
         &mut self,
-        run: &mut Run<'_, impl RebuildPort>,
+        run: &mut Run<'_, impl Statements + Rows>,
         method: &Method,
         pairs: &[Pair<'_>],
         room: &mut Room,
@@ -95,7 +95,7 @@ impl Mover {
     /// Returns the MOVE PARTITION statements for one server. Fails if a volume has no room for those partitions.
     async fn plan(
         &mut self,
-        run: &Run<'_, impl RebuildPort>,
+        run: &Run<'_, impl Rows>,
         method: &Method,
         pairs: &[Pair<'_>],
         own: &Pair<'_>,

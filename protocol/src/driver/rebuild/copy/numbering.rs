@@ -3,7 +3,7 @@
 
 use super::setback::correct;
 use crate::driver::rebuild::pair::{Pair, sync};
-use crate::driver::rebuild::port::{Background, RebuildPort, Writes};
+use crate::driver::rebuild::port::{Background, Statements, Writes};
 use crate::driver::rebuild::run::Run;
 use crate::driver::rebuild::settings;
 use crate::driver::rebuild::stop::{Step, waits};
@@ -26,7 +26,7 @@ impl Numbering {
     /// tables again before it can rely on block numbers.
     pub(super) async fn prepare(
         &mut self,
-        run: &mut Run<'_, impl RebuildPort>,
+        run: &mut Run<'_, impl Statements>,
         method: &Method,
         snapshot: &TableSnapshot,
     ) -> Step<bool> {

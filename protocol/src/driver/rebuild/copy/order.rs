@@ -5,7 +5,7 @@
 use super::pace::Work;
 use super::round::Round;
 use super::setback::correct;
-use crate::driver::rebuild::port::{Question, RebuildPort};
+use crate::driver::rebuild::port::{Process, Queries, Rows, Statements};
 use crate::driver::rebuild::stop::Step;
 use crate::observation::parts::Ends;
 use crate::rebuild::changes::{Partitions, void};
@@ -22,7 +22,7 @@ impl Waiting {
     /// Finds the rows that must wait for rows on another shard, and lowers `goals` to stop before them. It queries only the
     /// `busy` partitions and those of the next chunks. Others may have such rows too, but checking all would read the whole table
     /// for each chunk.
-    pub(super) async fn read<'a, 'r, P: RebuildPort>(
+    pub(super) async fn read<'a, 'r, P: Statements + Rows>(
         round: &mut Round<'a, 'r, P>,
         busy: &Partitions,
         goals: &mut [Ends],
@@ -45,7 +45,7 @@ impl Waiting {
 
     async fn add(
         &mut self,
-        round: &mut Round<'_, '_, impl RebuildPort>,
+        round: &mut Round<'_, '_, impl Statements + Rows>,
         partitions: &Partitions,
     ) -> Step<()> {
         let groups = &round.run.record.groups;
@@ -57,12 +57,11 @@ impl Waiting {
             Vec::from_iter((0..groups.len()).map(|at| round.reader(at))),
         );
         let answers =
-            join_all(readers.iter().map(|it| it.read(Question::Waiting { moved: moved.clone() }, effort)))
-                .await;
+            join_all(readers.iter().map(|it| it.timed(it.with(effort).waiting(moved.clone())))).await;
         for ((copier, answer), blocks) in round.copiers.iter().zip(answers).zip(&mut self.0) {
             let found = answer
                 .map_err(|it| round.pace.failed(Work::Scan, "the scan of the keys", copier.server, it))?;
-            blocks.extend(found.into_iter().map(|it| (it.partition, it.hash)));
+            blocks.extend(found);
         }
         round.pace.succeeded(Work::Scan);
         Ok(())
@@ -70,7 +69,7 @@ impl Waiting {
 
     /// Marks a partition to be copied again if a row that should have waited for another shard is copied already. Returns true if
     /// there was any such partition.
-    pub(super) fn void_overtaken(&self, round: &mut Round<'_, '_, impl RebuildPort>) -> Step<bool> {
+    pub(super) fn void_overtaken(&self, round: &mut Round<'_, '_, impl Process>) -> Step<bool> {
         let mut overtaken = Partitions::new();
         for (group, blocks) in round.run.record.groups.iter().zip(&self.0) {
             overtaken.extend(blocks.keys().filter(|id| blocks[*id] < group.watermark(id).end).cloned());
@@ -85,7 +84,7 @@ impl Waiting {
 
     /// Lowers `goals` so that the second pass of a rebalance stops before the rows that must wait for another shard. Returns the
     /// bytes that this leaves to copy while inserts are paused, in the replica group that has the most.
-    pub(super) fn hold_back(&self, round: &Round<'_, '_, impl RebuildPort>, goals: &mut [Ends]) -> u64 {
+    pub(super) fn hold_back(&self, round: &Round<'_, '_, impl Rows>, goals: &mut [Ends]) -> u64 {
         if round.method.pass.earlier().is_none() {
             return 0;
         }
@@ -117,7 +116,7 @@ pub(super) fn busy_partitions<P>(round: &Round<'_, '_, P>, goals: &[Ends]) -> Pa
 
 /// Returns the partitions in which the order of a rebalance's two passes can go wrong: the first pass still has rows to move to
 /// other shards, and the second has begun to copy the rows that stay, or is about to.
-fn open_partitions(round: &Round<'_, '_, impl RebuildPort>) -> Partitions {
+fn open_partitions(round: &Round<'_, '_, impl Process>) -> Partitions {
     let groups = &round.run.record.groups;
     // While a large part is copied in slices, no other part is started, so there is nothing to check.
     if groups.iter().any(|it| it.sliced.is_some()) {

@@ -4,7 +4,7 @@
 
 use super::round::Round;
 use crate::driver::rebuild::failure::hidden_rows;
-use crate::driver::rebuild::port::{RebuildPort, Tally};
+use crate::driver::rebuild::port::{QueryLog, Tables};
 use crate::driver::rebuild::query_log::flush;
 use crate::driver::rebuild::reader::Reader;
 use crate::driver::rebuild::stop::waits;
@@ -16,13 +16,13 @@ use crate::types::rule::Rule;
 use std::collections::BTreeMap;
 
 /// Fails if a row policy now hides rows of a table that a view joins.
-pub(super) async fn check_lookups(port: &impl RebuildPort, method: &Method) -> Result<(), Finding> {
+pub(super) async fn check_lookups(port: &impl Tables, method: &Method) -> Result<(), Finding> {
     let Some(feed) = method.feed().filter(|it| !it.lookups.is_empty()) else { return Ok(()) };
     port.filtered(&feed.lookups).await?.map_or(Ok(()), |table| Err(hidden_rows(&table)))
 }
 
 /// Fails if the query logs show that a row policy may have hidden rows of a joined table at some time during this round.
-pub(super) async fn check_logged_policies(round: &Round<'_, '_, impl RebuildPort>) -> Result<(), Finding> {
+pub(super) async fn check_logged_policies(round: &Round<'_, '_, impl QueryLog>) -> Result<(), Finding> {
     let Some(feed) = round.method.feed().filter(|it| !it.lookups.is_empty()) else { return Ok(()) };
     let since_ms = round.copiers.iter().map(|it| it.server.now_ms).min().unwrap_or(0);
     flush(round.run.port).await?;
@@ -37,21 +37,19 @@ pub(super) async fn check_logged_policies(round: &Round<'_, '_, impl RebuildPort
 /// of the part that it was merged into. Returns false if a merge leaves that open, and fails if rows are missing from an
 /// unchanged part. `before` and `after` are the source's parts before and after the INSERT.
 pub(super) async fn has_seen_every_row(
-    reader: &Reader<'_, impl RebuildPort>,
+    reader: &Reader<'_, impl Tables>,
     chunk: &Chunk,
     before: &Parts,
     after: &Parts,
-    answer: &[Tally],
+    counts: &BTreeMap<String, u64>,
 ) -> Result<bool, Finding> {
     let (method, source) = (reader.method, &reader.method.mapping.old.name);
     if !method.has_uncompared_source() {
         return Ok(true);
     }
-    let of_parts = answer.iter().filter(|it| !it.partition.is_empty());
-    let counts = BTreeMap::from_iter(of_parts.map(|it| (it.partition.as_str(), it.rows)));
     let is_counted = |part: &Part| {
         let rows = chunk.slice.as_ref().map_or(part.rows, |it| it.offsets.end - it.offsets.start);
-        counts.get(part.name.as_str()) == Some(&rows)
+        counts.get(&part.name) == Some(&rows)
     };
     let missed = Vec::from_iter(chunk.parts(before).filter(|it| !is_counted(it)));
     if missed.is_empty() {
@@ -60,8 +58,10 @@ pub(super) async fn has_seen_every_row(
     if missed.iter().any(|it| after.of(&it.partition).contains(it)) {
         return Err(hidden_rows(source));
     }
-    let mut seen =
-        reader.port.parts(&reader.server.uuid, source, &Vec::from_iter(counts.keys().copied())).await?;
+    let mut seen = reader
+        .port
+        .parts(&reader.server.uuid, source, &Vec::from_iter(counts.keys().map(String::as_str)))
+        .await?;
     seen.retain(is_counted);
     let covers = |merged: &Part, part: &Part| {
         part.partition.strip_prefix(method.prefix()) == Some(&merged.partition)

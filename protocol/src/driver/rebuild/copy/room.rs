@@ -2,7 +2,7 @@
 //! other tables (Y-19).
 
 use crate::driver::rebuild::pair::{Pair, sync};
-use crate::driver::rebuild::port::RebuildPort;
+use crate::driver::rebuild::port::Statements;
 use crate::driver::rebuild::run::Run;
 use crate::driver::rebuild::tiers::disk_bytes;
 use crate::rebuild::chunks::chunk::scaled;
@@ -37,7 +37,7 @@ impl Room {
     /// Reads the free space of all servers, unless the last figures are recent and little has been written since.
     pub(super) async fn update(
         &mut self,
-        run: &mut Run<'_, impl RebuildPort>,
+        run: &mut Run<'_, impl Statements>,
         pairs: &[Pair<'_>],
     ) -> Result<(), Finding> {
         let is_recent = self

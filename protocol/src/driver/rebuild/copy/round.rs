@@ -7,7 +7,7 @@ use crate::authority::local::LocalOutcome;
 use crate::driver::rebuild::copier::{Copier, uncommitted};
 use crate::driver::rebuild::failure::Failure;
 use crate::driver::rebuild::pair::{Pair, sync};
-use crate::driver::rebuild::port::{Change, Order, RebuildPort, Statement};
+use crate::driver::rebuild::port::{Change, Order, Rows, Statement, Statements, Tables};
 use crate::driver::rebuild::reader::Reader;
 use crate::driver::rebuild::run::Run;
 use crate::driver::rebuild::stop::{Step, Stop, waits};
@@ -43,7 +43,7 @@ pub(super) struct Round<'a, 'r, P> {
     pub(super) taken_ms: u64,
 }
 
-impl<'a, P: RebuildPort> Round<'a, '_, P> {
+impl<'a, P: Statements + Rows> Round<'a, '_, P> {
     pub(super) fn reader(&self, group: usize) -> Reader<'a, P> {
         Reader { port: self.run.port, method: self.method, server: self.copiers[group].server }
     }
@@ -124,10 +124,7 @@ pub(super) fn wait_for_unanswered(record: &mut Rebuild, snapshot: &TableSnapshot
 
 /// Syncs the replicas. Returns, for each replica group and source partition, a block number below which the replica that copies
 /// has every row, and no running insert can still add one.
-pub(super) async fn fetch_committed(
-    run: &Run<'_, impl RebuildPort>,
-    snapshot: &TableSnapshot,
-) -> Step<Vec<Ends>> {
+pub(super) async fn fetch_committed(run: &Run<'_, impl Tables>, snapshot: &TableSnapshot) -> Step<Vec<Ends>> {
     let copiers = Copier::all(&run.record, snapshot)?;
     // The order matters: the snapshot listed the parts before this read. So each earlier block either shows up here as
     // uncommitted, or is committed, and the sync below fetches it.
@@ -149,7 +146,7 @@ pub(super) async fn fetch_committed(
 /// Reads the tables until two snapshots in a row show the same mutations, all finished. One snapshot is not enough, because it
 /// reads parts and mutations at different moments.
 pub(super) async fn without_mutations(
-    run: &Run<'_, impl RebuildPort>,
+    run: &Run<'_, impl Statements>,
     mut earlier: TableSnapshot,
 ) -> Step<TableSnapshot> {
     let mut message = String::new();

@@ -4,7 +4,7 @@
 use super::pace::Work;
 use super::round::Round;
 use crate::driver::rebuild::failure::Failure;
-use crate::driver::rebuild::port::{Effort, Question, RebuildPort};
+use crate::driver::rebuild::port::{Effort, Rows, Sought, Statements};
 use crate::driver::rebuild::reader::Reader;
 use crate::driver::rebuild::request::Request;
 use crate::observation::parts::{Ends, Parts};
@@ -63,7 +63,7 @@ pub(super) fn rows_max(request: &Request, effort: Effort) -> u64 {
 }
 
 impl<'a> Search<'a> {
-    pub(super) fn new(round: &Round<'a, '_, impl RebuildPort>, at: usize, goals: &[Ends]) -> Self {
+    pub(super) fn new(round: &Round<'a, '_, impl Statements + Rows>, at: usize, goals: &[Ends]) -> Self {
         let (method, record, request) = (round.method, &round.run.record, round.run.request);
         let (group, parts) = (&record.groups[at], round.copiers[at].parts());
         let mut rows = Chunk::all(group, &goals[at]);
@@ -133,7 +133,7 @@ impl<'a> Search<'a> {
     /// it calls `report` with the number of rows covered.
     pub(super) async fn run(
         &self,
-        reader: Reader<'_, impl RebuildPort>,
+        reader: Reader<'_, impl Rows>,
         report: &(impl Fn(u64) + Sync),
     ) -> Result<Option<&'a Scan>, Failure> {
         for batch in &self.batches {
@@ -150,8 +150,8 @@ impl<'a> Search<'a> {
                 let rows = batch.all_rows / each.len().max(1) as u64;
                 for keys in each {
                     let (ranges, ends) = (batch.ranges.clone(), batch.ends.clone());
-                    let question = Question::Scan { scan: scan.clone(), ranges, ends, keys };
-                    if !reader.read(question, effort).await?.is_empty() {
+                    let fault = Sought::Scan { scan: scan.clone(), ranges, ends, keys };
+                    if reader.finds(fault, effort).await? {
                         return Ok(Some(scan));
                     }
                     report(rows);
@@ -163,23 +163,23 @@ impl<'a> Search<'a> {
 
     async fn passes_the_lookup(
         &self,
-        reader: &Reader<'_, impl RebuildPort>,
+        reader: &Reader<'_, impl Rows>,
         scan: &Scan,
         batch: &Batch,
         effort: Effort,
     ) -> Result<bool, Failure> {
         let Some(lookup) = Lookup::of(scan, reader.method) else { return Ok(false) };
-        let question = Question::Lookup { lookup, ranges: batch.ranges.clone(), copied: self.copied.clone() };
-        match reader.read(question, effort).await {
+        let uncleared = Sought::Lookup { lookup, ranges: batch.ranges.clone(), copied: self.copied.clone() };
+        match reader.finds(uncleared, effort).await {
             Err(failure) if failure.error.is_transient() => Err(failure),
-            answer => Ok(answer.is_ok_and(|found| found.is_empty())),
+            answer => Ok(answer.is_ok_and(|found| !found)),
         }
     }
 
     /// Splits this scan into queries, and returns the set of keys that each of them covers.
     async fn keys(
         &self,
-        reader: &Reader<'_, impl RebuildPort>,
+        reader: &Reader<'_, impl Rows>,
         scan: &Scan,
         batch: &Batch,
     ) -> Result<Vec<Keys>, Failure> {

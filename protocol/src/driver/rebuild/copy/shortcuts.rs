@@ -1,7 +1,7 @@
 //! Decides which work the copy can skip for a large chunk of rows: sorting it, verifying its checksums, and reading it a second
 //! time for the final comparison. Rules Y-2, Y-5 and Y-15.
 
-use crate::driver::rebuild::port::Tally;
+use crate::driver::rebuild::port::HourlySum;
 use crate::observation::parts::Parts;
 use crate::rebuild::changes::Partitions;
 use crate::rebuild::chunks::chunk::{Chunk, Size};
@@ -63,16 +63,14 @@ impl Shortcuts {
         method: &Method,
         table: &Parts,
         chunk: &Chunk,
-        answer: &[Tally],
+        hours: &[HourlySum],
     ) {
         if self.has_compared || method.reads_the_target() || table.has_patches {
             return;
         }
         let mut by_part: BTreeMap<&str, BTreeMap<u64, Sum>> = BTreeMap::new();
-        for tally in answer {
-            if let Some(((hour, hash), part)) = tally.of_hour().zip(tally.part()) {
-                by_part.entry(part).or_default().insert(hour, Sum { rows: tally.rows, hash });
-            }
+        for HourlySum { part, hour, sum } in hours {
+            by_part.entry(part).or_default().insert(*hour, *sum);
         }
         for part in &table.list {
             let Some(by_hour) = by_part.remove(part.name.as_str()) else { continue };

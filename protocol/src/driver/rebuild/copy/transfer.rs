@@ -11,7 +11,9 @@ use super::shortcuts::{LARGE_ROWS, lasts};
 use crate::driver::rebuild::copier::Copier;
 use crate::driver::rebuild::failure::{Failure, result_of};
 use crate::driver::rebuild::pair::sync;
-use crate::driver::rebuild::port::{Change, Effort, Question, RebuildPort, Tally};
+use crate::driver::rebuild::port::{
+    Change, Checksum, ChecksumOf, Effort, Process, Queries, RebuildPorts, Rows, Sought, Statements,
+};
 use crate::driver::rebuild::reader::Reader;
 use crate::driver::rebuild::stop::{Step, Stop};
 use crate::observation::parts::Parts;
@@ -23,6 +25,7 @@ use crate::record::rebuild::{Group, Rebuild, Sum};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
+use crate::types::server_error::QueryError;
 use crate::types::text::printable;
 use futures_util::future::{join, join_all};
 use std::collections::BTreeMap;
@@ -33,10 +36,6 @@ use std::ops::Range;
 const MISMATCHES_MAX: u32 = 40;
 /// An error message lists the columns that differ, and cuts that list off at this length.
 const COLUMNS_BYTES_MAX: usize = 1_000;
-
-/// The result of a checksum query. One row has the total, and a backfill gets more rows with the sums for its final comparison.
-/// The result is empty if the chunk skips its checksums.
-type Checksum = Result<Vec<Tally>, Failure>;
 
 /// The rows that one replica group copies in this round, with one INSERT.
 struct Transfer<'a> {
@@ -52,8 +51,8 @@ struct Transfer<'a> {
 struct Batch<'a> {
     groups: Range<usize>,
     transfers: Vec<&'a Transfer<'a>>,
-    read: Vec<Tally>,
-    stored: Vec<Tally>,
+    read: Vec<Checksum>,
+    stored: Vec<Checksum>,
     /// Whether it is certain that no row policy hid source rows from these chunks.
     is_complete: bool,
 }
@@ -72,7 +71,7 @@ enum Verdict {
 /// Copies each replica group's chunk and verifies it. Only verified chunks are recorded as copied, so the next round deletes the
 /// rows of any other from the candidate.
 pub(super) async fn copy_and_prove(
-    round: &mut Round<'_, '_, impl RebuildPort>,
+    round: &mut Round<'_, '_, impl RebuildPorts>,
     chunks: Vec<Option<Chunk>>,
 ) -> Step<()> {
     let each = chunks.into_iter().enumerate();
@@ -87,7 +86,7 @@ pub(super) async fn copy_and_prove(
         }
     }
     check_lookups(round.run.port, round.method).await?;
-    let each = transfers.iter().map(|it| it.bytes(round.method, &round.run.record.groups[it.group], &[]));
+    let each = transfers.iter().map(|it| it.bytes(round.method, &round.run.record.groups[it.group], None));
     round.room.take(if round.method.pools_rows() { each.sum() } else { each.max().unwrap_or(0) })?;
     let begun_ms = round.run.now_ms();
     let read = copy(round, &transfers).await?;
@@ -100,9 +99,9 @@ pub(super) async fn copy_and_prove(
 
 /// Sends the INSERT of each chunk, and returns the checksum of each chunk's rows in the source.
 async fn copy(
-    round: &mut Round<'_, '_, impl RebuildPort>,
+    round: &mut Round<'_, '_, impl Statements + Rows>,
     transfers: &[Transfer<'_>],
-) -> Step<Vec<Checksum>> {
+) -> Step<Vec<Result<Checksum, Failure>>> {
     let begun_ms = round.run.now_ms();
     let copy = |it: &Transfer<'_>| (it.group, Change::Copy { chunk: it.chunk.clone(), effort: it.effort });
     let orders = round.record(transfers.iter().map(copy).collect()).await?;
@@ -125,9 +124,9 @@ async fn copy(
 /// Compares the source's checksums in `read` with those of the candidate's new parts, and records the chunks that match as
 /// copied. Returns the size of the largest chunk in bytes.
 async fn prove(
-    round: &mut Round<'_, '_, impl RebuildPort>,
+    round: &mut Round<'_, '_, impl RebuildPorts>,
     transfers: &[Transfer<'_>],
-    read: &[Checksum],
+    read: &[Result<Checksum, Failure>],
 ) -> Step<u64> {
     if round.method.pools_rows() {
         // The INSERTs may have written to any replica, so fetch its parts before reading their checksums.
@@ -158,19 +157,21 @@ async fn prove(
                 }
             };
             let (reader, now) = (round.reader(it.group), &after[it.group].source);
-            batch.is_complete &= has_seen_every_row(&reader, &it.chunk, it.source, now, read).await?;
-            bytes = bytes.max(it.bytes(round.method, &round.run.record.groups[it.group], read));
-            batch.read.extend(read.clone());
+            batch.is_complete &=
+                has_seen_every_row(&reader, &it.chunk, it.source, now, &read.stored_rows).await?;
+            let counted = is_checked.then_some(read.total.rows);
+            bytes = bytes.max(it.bytes(round.method, &round.run.record.groups[it.group], counted));
+            batch.read.push(read.clone());
             if let Some(table) =
                 reader.server.named(&round.method.mapping.old.name).filter(|_| it.is_large(round))
             {
-                round.shortcuts.keep_sums(it.group, round.method, &table.parts, &it.chunk, read);
+                round.shortcuts.keep_sums(it.group, round.method, &table.parts, &it.chunk, &read.hours);
             }
         }
         for (at, stored) in batch.groups.clone().zip(stored) {
             let stored =
                 stored.map_err(|it| round.pace.failed(Work::Copy, "the proof", after[at].server, it))?;
-            batch.stored.extend(stored);
+            batch.stored.push(stored);
         }
         let groups = &round.run.record.groups;
         match batch.verdict(groups, round.method, &after) {
@@ -182,7 +183,7 @@ async fn prove(
             // counts it.
             Verdict::Overtaken => lost_slices += u32::from(batch.begins_slices(groups)),
             Verdict::Different { weight } if round.pace.mismatches + weight >= MISMATCHES_MAX => {
-                let columns = differing_columns(round, &batch, &after).await;
+                let columns = differing_columns(round, &batch, &after).await.unwrap_or_default();
                 return Err(Stop::Fail(batch.difference(round.method, &after, &columns)));
             }
             Verdict::Different { weight } => mismatch = mismatch.max(weight),
@@ -198,33 +199,38 @@ async fn prove(
 }
 
 /// Finds the columns that differ after a checksum mismatch, by reading both checksums for each column.
-/// Returns none if a query fails.
 async fn differing_columns(
-    round: &Round<'_, '_, impl RebuildPort>,
+    round: &Round<'_, '_, impl Statements + Rows>,
     batch: &Batch<'_>,
     after: &[Copier<'_>],
-) -> Vec<String> {
-    let read = batch.transfers.iter().map(|it| (it.group, Question::SourceByColumn(it.chunk.clone())));
-    let unproved = |at: usize| round.run.record.groups[at].unproved(after[at].parts().new);
-    let stored = batch.groups.clone().map(|at| (at, Question::LandedByColumn(unproved(at))));
+) -> Result<Vec<String>, QueryError> {
+    let effort = round.pace.effort(Work::Copy, None);
     let mut differences: BTreeMap<String, u64> = BTreeMap::new();
-    for (at, question) in Vec::from_iter(read.chain(stored)) {
-        let is_source = matches!(question, Question::SourceByColumn(_));
-        let Ok(answer) = round.reader(at).read(question, round.pace.effort(Work::Copy, None)).await else {
-            return Vec::new();
-        };
-        for Tally { partition: column, hash, .. } in answer {
-            let difference = differences.entry(column).or_default();
-            *difference = difference.wrapping_add(if is_source { hash } else { hash.wrapping_neg() });
-        }
+    let mut add = |(column, hash): (String, u64)| {
+        let difference = differences.entry(column).or_default();
+        *difference = difference.wrapping_add(hash);
+    };
+    for it in &batch.transfers {
+        round
+            .reader(it.group)
+            .with(effort)
+            .source_by_column(it.chunk.clone())
+            .await?
+            .into_iter()
+            .for_each(&mut add);
     }
-    differences.into_iter().filter(|(_, difference)| *difference != 0).map(|(column, _)| column).collect()
+    for at in batch.groups.clone() {
+        let unproved = round.run.record.groups[at].unproved(after[at].parts().new);
+        let stored = round.reader(at).with(effort).landed_by_column(unproved).await?;
+        stored.into_iter().for_each(|(column, hash)| add((column, hash.wrapping_neg())));
+    }
+    Ok(differences.into_iter().filter(|(_, difference)| *difference != 0).map(|(column, _)| column).collect())
 }
 
 /// Fails the backfill if merging the new parts would overflow a sum in a narrow integer column. The check is reliable because the
 /// new parts have not merged yet, and the older sums have passed it already (Y-12).
 async fn check_narrow_sums(
-    round: &mut Round<'_, '_, impl RebuildPort>,
+    round: &mut Round<'_, '_, impl Statements + Rows>,
     groups: Range<usize>,
     after: &[Copier<'_>],
 ) -> Step<()> {
@@ -232,9 +238,9 @@ async fn check_narrow_sums(
         return Ok(());
     };
     for at in groups {
-        let question = Question::Wrapping(round.run.record.groups[at].unproved(after[at].parts().new));
-        let found = round.reader(at).read(question, round.pace.effort(Work::Copy, None)).await;
-        if !found.map_err(|it| round.pace.failed(Work::Copy, "the proof", after[at].server, it))?.is_empty() {
+        let wrapping = Sought::Wrapping(round.run.record.groups[at].unproved(after[at].parts().new));
+        let found = round.reader(at).finds(wrapping, round.pace.effort(Work::Copy, None)).await;
+        if found.map_err(|it| round.pace.failed(Work::Copy, "the proof", after[at].server, it))? {
             return Err(Stop::Fail(feed.overflow()));
         }
     }
@@ -243,7 +249,7 @@ async fn check_narrow_sums(
 
 /// Whether these chunks are verified by checksums. The first chunk always is, so that a value which cannot be copied fails the
 /// rebuild early.
-fn is_checked(round: &Round<'_, '_, impl RebuildPort>, transfers: &[Transfer<'_>]) -> bool {
+fn is_checked(round: &Round<'_, '_, impl Process>, transfers: &[Transfer<'_>]) -> bool {
     let (method, record) = (round.method, &round.run.record);
     let will_be_compared =
         |it: &Transfer<'_>| lasts(method, &it.chunk, it.source, round.copiers[it.group].server.now_seconds());
@@ -253,31 +259,36 @@ fn is_checked(round: &Round<'_, '_, impl RebuildPort>, transfers: &[Transfer<'_>
     !(may_skip && (method.keeps_row_counts() || transfers.iter().any(|it| it.is_large(round))))
 }
 
-fn of_source(round: &Round<'_, '_, impl RebuildPort>, chunk: Chunk) -> Question {
+fn of_source(round: &Round<'_, '_, impl Process>, chunk: Chunk) -> ChecksumOf {
     match round.method.feed() {
-        Some(_) => Question::Fed { chunk, started_seconds: round.run.record.started_seconds },
-        None => Question::Source(chunk),
+        Some(_) => ChecksumOf::Fed { chunk, started_seconds: round.run.record.started_seconds },
+        None => ChecksumOf::Source(chunk),
     }
 }
 
-fn of_candidate(round: &Round<'_, '_, impl RebuildPort>, ranges: Ranges) -> Question {
+fn of_candidate(round: &Round<'_, '_, impl Process>, ranges: Ranges) -> ChecksumOf {
     match round.method.feed() {
-        Some(_) => Question::Results { ranges, started_seconds: round.run.record.started_seconds },
-        None => Question::Landed(ranges),
+        Some(_) => ChecksumOf::Results { ranges, started_seconds: round.run.record.started_seconds },
+        None => ChecksumOf::Landed(ranges),
     }
 }
 
+/// It is empty if the chunk skips its checksums.
 async fn checksum(
-    reader: Reader<'_, impl RebuildPort>,
-    question: Option<Question>,
+    reader: Reader<'_, impl Rows>,
+    of: Option<ChecksumOf>,
     effort: Effort,
-) -> Checksum {
-    let Some(question) = question else { return Ok(Vec::new()) };
-    reader.read(question, effort).await
+) -> Result<Checksum, Failure> {
+    let Some(of) = of else { return Ok(Checksum::default()) };
+    reader.checksum(of, effort).await
+}
+
+fn total(checksums: &[Checksum]) -> Sum {
+    checksums.iter().fold(Sum::default(), |sum, it| sum.plus(it.total))
 }
 
 impl<'a> Transfer<'a> {
-    fn new(round: &Round<'a, '_, impl RebuildPort>, group: usize, chunk: Chunk) -> Self {
+    fn new(round: &Round<'a, '_, impl Statements>, group: usize, chunk: Chunk) -> Self {
         let source = &round.copiers[group].source;
         // A chunk that starts inside a merged part gets no rate limit, because the server would count the skipped rows against it
         // too. Otherwise the INSERT and the checksum query run together, so each gets half of the limit.
@@ -293,13 +304,11 @@ impl<'a> Transfer<'a> {
 
     /// Estimates how many bytes the INSERT reads from the source. It uses the checksum's row count if there is one, except in a
     /// backfill, where that counts the rows that the view produces.
-    fn bytes(&self, method: &Method, group: &Group, read: &[Tally]) -> u64 {
-        let rows = if self.chunk.is_excluded {
-            0
-        } else if !method.reads_the_target() || read.is_empty() {
-            self.chunk.new_rows(group, self.source)
-        } else {
-            total(read).rows
+    fn bytes(&self, method: &Method, group: &Group, counted: Option<u64>) -> u64 {
+        let rows = match counted.filter(|_| method.reads_the_target()) {
+            _ if self.chunk.is_excluded => 0,
+            Some(rows) => rows,
+            None => self.chunk.new_rows(group, self.source),
         };
         let size = Size::of(self.chunk.parts(self.source));
         scaled(size.bytes, rows, size.rows)
@@ -357,8 +366,8 @@ impl<'a> Batch<'a> {
             // exchange rows are only ever compared together, so all sums go to the first group.
             groups[self.groups.clone()].iter_mut().for_each(|group| _ = group.ledger.get_or_insert_default());
             let ledger = groups[self.groups.start].ledger.get_or_insert_default();
-            ledger.fed.add(self.read.iter().filter_map(Tally::of_hour));
-            ledger.results.add(self.stored.iter().filter_map(Tally::of_hour));
+            ledger.fed.add(self.read.iter().flat_map(|it| &it.hours).map(|it| (it.hour, it.sum.hash)));
+            ledger.results.add(self.stored.iter().flat_map(|it| &it.hours).map(|it| (it.hour, it.sum.hash)));
         }
         let is_slicing = groups.iter().any(|group| group.sliced.is_some());
         for at in self.groups.clone() {
@@ -388,9 +397,4 @@ impl<'a> Batch<'a> {
         );
         Rule::Y5.blocks(ErrorCode::RowCountMismatch, message)
     }
-}
-
-fn total(answers: &[Tally]) -> Sum {
-    let checksums = answers.iter().filter(|it| it.partition.is_empty());
-    checksums.fold(Sum::default(), |sum, it| sum.plus(Sum { rows: it.rows, hash: it.hash }))
 }

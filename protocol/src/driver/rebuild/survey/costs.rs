@@ -1,7 +1,7 @@
 //! Y-3: warns of what a table's users do that could keep the rebuild from catching up.
 
 use crate::driver::rebuild::pair::Pair;
-use crate::driver::rebuild::port::RebuildPort;
+use crate::driver::rebuild::port::{Rows, Tables};
 use crate::driver::rebuild::reader::Reader;
 use crate::driver::rebuild::request::Request;
 use crate::observation::parts::Parts;
@@ -21,7 +21,7 @@ const LATELY_SECONDS: u64 = 86_400;
 const KEYS_PER_MS: u64 = 10_000;
 
 pub(super) async fn warnings(
-    port: &impl RebuildPort,
+    port: &(impl Tables + Rows),
     request: &Request,
     method: &Method,
     copiers: &[Pair<'_>],

@@ -2,7 +2,7 @@
 
 use super::scene::Scene;
 use crate::admission::preflight::columns::uuids_as_text;
-use crate::driver::rebuild::port::RebuildPort;
+use crate::driver::rebuild::port::Process;
 use crate::driver::rebuild::request::Request;
 use crate::observation::rebuild::{Both, Table};
 use crate::rebuild::candidate::mapping::Mapping;
@@ -38,7 +38,7 @@ pub(super) fn check_ttl(request: &Request, mapping: &Mapping) -> Result<(), Find
 
 /// Y-9: a Distributed table that has a new UUID column as String must change after the switch. If it changed first, ClickHouse
 /// would refuse its inserts into a FixedString, and store them in a String with another spelling. This gives a warning once accepted.
-pub(super) fn check_distributed(scene: &Scene<'_, impl RebuildPort>) -> Result<Option<String>, Finding> {
+pub(super) fn check_distributed(scene: &Scene<'_, impl Process>) -> Result<Option<String>, Finding> {
     let (mut columns, mut afterwards) = (BTreeSet::new(), BTreeSet::new());
     let is_above = |it: &&Table| {
         it.engine == "Distributed" && scene.inlets.after(&it.name).any(|to| scene.inlets.is_end(to))

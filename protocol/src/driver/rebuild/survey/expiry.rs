@@ -2,7 +2,7 @@
 //! would delete those rows, and the comparison leaves them out.
 
 use crate::driver::rebuild::pair::Pair;
-use crate::driver::rebuild::port::{Question, RebuildPort};
+use crate::driver::rebuild::port::{Queries, Rows, Tables};
 use crate::driver::rebuild::reader::Reader;
 use crate::driver::rebuild::request::Request;
 use crate::driver::rebuild::stop::waits;
@@ -31,7 +31,7 @@ pub(super) struct KeptRows {
 impl KeptRows {
     pub(super) async fn check(
         &mut self,
-        port: &impl RebuildPort,
+        port: &(impl Tables + Rows),
         request: &Request,
         method: &Method,
         copiers: &[Pair<'_>],
@@ -74,26 +74,26 @@ impl KeptRows {
 }
 
 async fn search(
-    port: &impl RebuildPort,
+    port: &(impl Tables + Rows),
     method: &Method,
     copier: &Pair<'_>,
     by_seconds: u64,
 ) -> Result<Vec<(String, u64)>, Finding> {
     let reader = Reader { port, method, server: copier.server };
-    let expired = reader.ask(Question::Expired { by_seconds }).await.map_err(|it| reader.refused(it))?;
+    let expired = reader.ask().expired(by_seconds).await.map_err(|it| reader.refused(it))?;
     let mut kept = Vec::new();
     for batch in expired.chunks(NAMES_MAX) {
-        let names = Vec::from_iter(batch.iter().map(|it| it.partition.as_str()));
+        let names = Vec::from_iter(batch.iter().map(|it| it.part.as_str()));
         let mut parts = port.parts(&copier.server.uuid, &copier.tables.old.name, &names).await?;
         // The server may have removed a part while a long query ran.
         parts.extend(
             copier.tables.old.parts.list.iter().filter(|it| names.contains(&it.name.as_str())).cloned(),
         );
         for found in batch {
-            let Some(part) = parts.iter().find(|it| it.name == found.partition) else {
+            let Some(part) = parts.iter().find(|it| it.name == found.part) else {
                 return Err(waits(Rule::Y15, "target: a part with expired rows has changed; retrying"));
             };
-            if keeps_longer(part, found.hash) {
+            if keeps_longer(part, found.first_seconds) {
                 kept.push((part.name.clone(), found.rows));
             }
         }

@@ -1,7 +1,7 @@
 //! Y-18: what the servers have to say about `spec.where`.
 
 use crate::driver::rebuild::pair::Pair;
-use crate::driver::rebuild::port::{Question, RebuildPort};
+use crate::driver::rebuild::port::{Queries, Rows, Sought, TextOf};
 use crate::driver::rebuild::reader::{NOT_DETERMINISTIC, Reader};
 use crate::driver::rebuild::request::Request;
 use crate::rebuild::candidate::filter::{invalid, unsteady};
@@ -28,7 +28,7 @@ pub(super) fn check_risk(request: &Request) -> Result<(), Finding> {
 
 /// It fails unless the condition is deterministic, and matches a row if there is any.
 pub(super) async fn try_condition(
-    port: &impl RebuildPort,
+    port: &impl Rows,
     method: &Method,
     copiers: &[Pair<'_>],
 ) -> Result<(), Finding> {
@@ -45,8 +45,8 @@ pub(super) async fn try_condition(
             let Some(table) = server.named(&source.mapping.old.name).filter(|_| !matches) else { continue };
             let ranges = table.parts.ends.keys().map(|id| (id.clone(), 0..u64::MAX)).collect();
             has_rows |= table.parts.rows() > 0;
-            match reader.ask(Question::Matching(Chunk { ranges, ..Chunk::default() })).await {
-                Ok(found) => matches = !found.is_empty(),
+            match reader.ask().finds(Sought::Matching(Chunk { ranges, ..Chunk::default() })).await {
+                Ok(found) => matches = found,
                 Err(error) => return Err(refusal(&reader, condition, error).await),
             }
         }
@@ -57,16 +57,14 @@ pub(super) async fn try_condition(
     Ok(())
 }
 
-async fn refusal(reader: &Reader<'_, impl RebuildPort>, condition: &str, error: QueryError) -> Finding {
+async fn refusal(reader: &Reader<'_, impl Rows>, condition: &str, error: QueryError) -> Finding {
     let hint = reader.port.clue().and_then(|it| it.unknown_in(condition));
     let hint = hint
         .unwrap_or(format!("give a condition over the columns of {}", reader.method.mapping.old.name.table));
     // This query also shows whether the login or the profile is at fault.
-    match reader.ask(Question::Today).await {
+    match reader.ask().text(TextOf::Today).await {
         Err(error) => reader.refused(error),
-        Ok(today) if error == NOT_DETERMINISTIC => {
-            unsteady(condition, today.first().map_or("", |it| &it.partition))
-        }
+        Ok(today) if error == NOT_DETERMINISTIC => unsteady(condition, &today.unwrap_or_default()),
         Ok(_) if error.is_transient() || error.is_among(&[ACCESS_DENIED]) => reader.refused(error),
         Ok(_) => invalid(&format!("{} refuses it with {error}; {hint}", reader.server.label)),
     }

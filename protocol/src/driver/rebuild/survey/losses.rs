@@ -1,37 +1,19 @@
 //! Y-18: tells the user how many rows the new table will not have, whichever risks are accepted.
 
-use crate::driver::rebuild::port::{Question, RebuildPort, RowFate};
+use crate::driver::rebuild::port::{Losses, Queries, Rows};
 use crate::driver::rebuild::reader::Reader;
 use crate::rebuild::chunks::chunk::scaled;
 use crate::types::server_error::QueryError;
 
-/// The rows of a sample, and those of them that will be lost.
-#[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Losses {
-    sampled: u64,
-    unmatched: u64,
-    null: u64,
-    expired: u64,
-}
-
 impl Losses {
     /// It reads nothing unless there is a filter or another TTL. A backfill checks the history of its target itself.
-    pub(super) async fn sample(reader: &Reader<'_, impl RebuildPort>, step: u64) -> Result<Self, QueryError> {
+    pub(super) async fn sample(reader: &Reader<'_, impl Rows>, step: u64) -> Result<Self, QueryError> {
         let (method, rules) = (reader.method, &reader.method.criteria.own_expiry);
         let has_another_ttl = !rules.new.is_empty() && rules.new != rules.old;
         if method.runs_views() || (method.filter.is_none() && !has_another_ttl) {
             return Ok(Self::default());
         }
-        let found = reader.ask(Question::Losses { step, now_seconds: reader.server.now_seconds() }).await?;
-        let rows = |fate: RowFate| {
-            found.iter().filter(|it| it.partition == fate.to_string()).map(|it| it.rows).sum()
-        };
-        Ok(Self {
-            sampled: found.iter().map(|it| it.rows).sum(),
-            unmatched: rows(RowFate::Unmatched),
-            null: rows(RowFate::Null),
-            expired: rows(RowFate::Expired),
-        })
+        reader.ask().losses(step, reader.server.now_seconds()).await
     }
 
     /// Gives the figures for a table of this many rows.

@@ -16,7 +16,7 @@ mod writers;
 use super::dictionaries::{Dictionaries, check_agreement};
 use super::failure::hidden_rows;
 use super::pair::{Pair, check_kept};
-use super::port::{Background, Description, RebuildPort};
+use super::port::{Background, Description, ReadPorts, Rows, Tables};
 use super::query_log::SurveyedLogs;
 use super::reader::Reader;
 use super::request::Request;
@@ -134,7 +134,7 @@ impl Survey {
 
 /// The survey before the start, when the candidate must be empty and the proof must be able to run.
 pub(super) async fn first_survey(
-    port: &impl RebuildPort,
+    port: &impl ReadPorts,
     request: &Request,
     surveyor: &mut Surveyor,
     view: &mut View,
@@ -162,7 +162,7 @@ pub(super) async fn first_survey(
 
 /// Fills in the sizes and the writers of the view, also if it refuses.
 pub(super) async fn survey(
-    port: &impl RebuildPort,
+    port: &impl ReadPorts,
     request: &Request,
     surveyor: &mut Surveyor,
     view: &mut View,
@@ -272,7 +272,7 @@ fn or_refusal<T: Default>(result: Result<T, Finding>, refusals: &mut Vec<Finding
 }
 
 /// Fails with the first refusal. A backfill adds all others that block it.
-async fn refuse(reader: &Reader<'_, impl RebuildPort>, mut refusals: Vec<Finding>) -> Result<(), Finding> {
+async fn refuse(reader: &Reader<'_, impl Tables + Rows>, mut refusals: Vec<Finding>) -> Result<(), Finding> {
     let Some(first) = refusals.first() else { return Ok(()) };
     if first.severity != Severity::Block || !reader.method.runs_views() {
         return Err(first.clone());
@@ -283,7 +283,7 @@ async fn refuse(reader: &Reader<'_, impl RebuildPort>, mut refusals: Vec<Finding
     variants::all_at_once(refusals)
 }
 
-async fn read_scene<'a, P: RebuildPort>(
+async fn read_scene<'a, P: Tables>(
     port: &'a P,
     request: &'a Request,
     refusals: &mut Vec<Finding>,
@@ -318,7 +318,7 @@ async fn read_scene<'a, P: RebuildPort>(
 /// Besides both tables, it describes the sources of the views, their Distributed tables and what they look up, or else a rebalance's
 /// Distributed table.
 async fn describe(
-    scene: &Scene<'_, impl RebuildPort>,
+    scene: &Scene<'_, impl Tables + Rows>,
     lookups: &[TableName],
 ) -> Result<Description, Finding> {
     let mut others = Vec::from_iter(scene.flow.origin.routes().iter().map(|it| it.source.clone()));

@@ -1,9 +1,8 @@
 //! Y-19: tells the user how many partitions the new table will have, and whether it will fit. None of this refuses a rebuild.
 
 use super::PARTITIONS_MAX;
-use super::losses::Losses;
 use crate::driver::rebuild::pair::Pair;
-use crate::driver::rebuild::port::{Question, RebuildPort};
+use crate::driver::rebuild::port::{Losses, Queries, Rows};
 use crate::driver::rebuild::reader::Reader;
 use crate::driver::rebuild::request::Request;
 use crate::driver::rebuild::tiers::Successors;
@@ -34,7 +33,7 @@ pub(super) struct Sample {
 
 impl Sample {
     pub(super) async fn take(
-        port: &impl RebuildPort,
+        port: &impl Rows,
         request: &Request,
         method: &Method,
         Pair { server, tables }: &Pair<'_>,
@@ -49,9 +48,8 @@ impl Sample {
             losses: Losses::sample(&reader, step).await?,
         };
         if !method.keeps_partitions() || method.filter.is_some() {
-            for found in reader.ask(Question::Partitions { step }).await? {
-                (sample.partitions.new, sample.kept_per_mille) = (found.rows, found.hash);
-            }
+            let found = reader.ask().outlook(step).await?;
+            (sample.partitions.new, sample.kept_per_mille) = (found.partitions, found.kept_per_mille);
         }
         let Some(storage) = storage else { return Ok(sample) };
         for volume in storage.volumes.iter().skip(1) {

@@ -5,7 +5,7 @@ use crate::admission::distribution::LayoutAsk;
 use crate::driver::ports::Catalog;
 use crate::driver::rebuild::copier::members;
 use crate::driver::rebuild::pair::Pair;
-use crate::driver::rebuild::port::RebuildPort;
+use crate::driver::rebuild::port::Tables;
 use crate::driver::rebuild::request::Request;
 use crate::observation::rebuild::{SnapshotRequest, TableSnapshot};
 use crate::observation::unread::read_failures;
@@ -33,7 +33,7 @@ impl<P> Scene<'_, P> {
     }
 }
 
-impl<P: RebuildPort> Scene<'_, P> {
+impl<P: Tables> Scene<'_, P> {
     /// Reads where this Distributed table sends the target's rows. `refused` completes a text that continues "the table …".
     pub(super) async fn sharding(
         &self,

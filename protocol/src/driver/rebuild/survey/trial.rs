@@ -5,7 +5,7 @@ use super::variants;
 use crate::driver::rebuild::dictionaries::GRANTS;
 use crate::driver::rebuild::failure::refused;
 use crate::driver::rebuild::pair::Pair;
-use crate::driver::rebuild::port::{Comparison, Effort, Merging, Question, RebuildPort};
+use crate::driver::rebuild::port::{ChecksumOf, Comparison, Effort, Merging, Queries, Rows, Sought, Tables};
 use crate::driver::rebuild::reader::{NOT_DETERMINISTIC, Reader};
 use crate::driver::rebuild::request::Request;
 use crate::observation::parts::FailingMutation;
@@ -13,7 +13,6 @@ use crate::observation::rebuild::{Table, TableSnapshot};
 use crate::rebuild::candidate::mapping::invalid_expression;
 use crate::rebuild::chunks::chunk::{ByShard, Chunk, Ranges};
 use crate::rebuild::comparison::division::Keys;
-use crate::rebuild::comparison::identity::Scan;
 use crate::rebuild::method::Method;
 use crate::rebuild::variants::backfill;
 use crate::sql::parse::TableName;
@@ -70,7 +69,7 @@ pub(super) fn check_mutations(snapshot: &TableSnapshot) -> Result<(), Finding> {
 }
 
 /// A part that is older than a column computes its default at each read. With a default such as `now()`, no two reads agree.
-pub(super) async fn check_stored_values(reader: &Reader<'_, impl RebuildPort>) -> Result<(), Finding> {
+pub(super) async fn check_stored_values(reader: &Reader<'_, impl Tables + Rows>) -> Result<(), Finding> {
     for method in reader.method.each() {
         let (table, mut columns) = (&method.mapping.old.name, method.copied_columns());
         columns.retain(|it| !backfill::doubtful_functions(&it.default).is_empty());
@@ -105,7 +104,7 @@ fn unmaterialized(table: &TableName, column: &str, function: &str) -> Finding {
 }
 
 pub(super) async fn try_everything(
-    reader: &Reader<'_, impl RebuildPort>,
+    reader: &Reader<'_, impl Tables + Rows>,
     request: &Request,
 ) -> Result<(), Finding> {
     variants::try_queries(reader, request).await?;
@@ -118,7 +117,7 @@ pub(super) async fn try_everything(
 }
 
 /// `spec.columns`, and the defaults of new key columns, must give a row the same value each time.
-async fn try_expressions(reader: &Reader<'_, impl RebuildPort>, request: &Request) -> Result<(), Finding> {
+async fn try_expressions(reader: &Reader<'_, impl Rows>, request: &Request) -> Result<(), Finding> {
     for (column, expression) in &request.expressions {
         let Err(error) = reader.try_value(expression).await else { continue };
         // The login or the profile may be at fault.
@@ -144,21 +143,19 @@ async fn try_expressions(reader: &Reader<'_, impl RebuildPort>, request: &Reques
 }
 
 /// Runs the proof, the scans and the comparison.
-async fn try_queries(reader: &Reader<'_, impl RebuildPort>) -> Result<(), Finding> {
-    let mut questions = vec![Question::Source(Chunk::default()), Question::Landed(Ranges::new())];
-    let of_no_rows = |scan: Scan| Question::Scan {
-        scan,
-        ranges: Ranges::new(),
-        ends: ByShard::new(),
-        keys: Keys::OfNewRows,
-    };
-    questions.extend(reader.method.scans.iter().cloned().map(of_no_rows));
-    for question in questions {
-        let Err(error) = reader.ask(question).await else { continue };
-        if error.is_about_a_row() {
-            return Err(reader.misfit(&Chunk::default(), error).await);
+async fn try_queries(reader: &Reader<'_, impl Rows>) -> Result<(), Finding> {
+    let tried = async {
+        reader.ask().checksum(ChecksumOf::Source(Chunk::default())).await?;
+        reader.ask().checksum(ChecksumOf::Landed(Ranges::new())).await?;
+        for scan in reader.method.scans.clone() {
+            let (ranges, ends) = (Ranges::new(), ByShard::new());
+            reader.ask().finds(Sought::Scan { scan, ranges, ends, keys: Keys::OfNewRows }).await?;
         }
-        return Err(refused("the comparison of the two tables", &reader.server.label, error));
+        Ok::<(), QueryError>(())
+    };
+    match tried.await {
+        Err(error) if error.is_about_a_row() => return Err(reader.misfit(&Chunk::default(), error).await),
+        tried => tried.map_err(|it| refused("the comparison of the two tables", &reader.server.label, it))?,
     }
     for query in comparisons(reader.method) {
         let answer = reader.compare(query, Effort::default()).await;

@@ -3,7 +3,7 @@
 use super::scene::Scene;
 use crate::admission::activity::Inlets;
 use crate::driver::rebuild::pair::Pair;
-use crate::driver::rebuild::port::RebuildPort;
+use crate::driver::rebuild::port::{Process, ReadPorts, Tables};
 use crate::driver::rebuild::query_log::SurveyedLogs;
 use crate::driver::rebuild::request::Request;
 use crate::rebuild::candidate::mapping::Mapping;
@@ -40,7 +40,7 @@ pub(super) struct Writers<'a> {
 impl<'a> Writers<'a> {
     /// `mapping` is `None` if the candidate is refused anyway.
     pub(super) async fn read(
-        scene: &'a Scene<'_, impl RebuildPort>,
+        scene: &'a Scene<'_, impl ReadPorts>,
         logs: &mut SurveyedLogs,
         profiles: &[Profile],
         mapping: Option<&Mapping>,
@@ -102,7 +102,7 @@ impl<'a> Writers<'a> {
     }
 
     /// It fails if the copy must not run, and gives what only stands against a pause.
-    pub(super) fn check(&self, scene: &Scene<'_, impl RebuildPort>) -> Result<Option<Finding>, Finding> {
+    pub(super) fn check(&self, scene: &Scene<'_, impl Process>) -> Result<Option<Finding>, Finding> {
         let (request, pairs) = (scene.request, scene.pairs()?);
         let of_tables = self.inflow.unpausable().or(unaccepted(&self.on_tables, &request.accepted, None));
         let unpausable = of_tables.or(pairs.iter().find_map(Pair::detached_parts));
@@ -117,7 +117,7 @@ impl<'a> Writers<'a> {
 
 /// Adds an effect for each refreshable view, and gives those that leave time for a pause.
 async fn refreshable_views(
-    scene: &Scene<'_, impl RebuildPort>,
+    scene: &Scene<'_, impl Tables>,
     effects: &mut BTreeSet<Effect>,
 ) -> Result<Vec<TableName>, Finding> {
     let periods = refresh::periods(&scene.inlets, &scene.activity);

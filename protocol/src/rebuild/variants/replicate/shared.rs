@@ -51,12 +51,12 @@ pub enum Sameness {
 
 /// What the sample shows of one copy.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Overlap {
-    pub(crate) sampled: u64,
+pub struct Overlap {
+    pub sampled: u64,
     /// So many of those rows are on another copy of the shard too.
-    pub(crate) shared: u64,
+    pub shared: u64,
     /// So many are there equally often, and on the same days. Rows that agree only by chance seldom are.
-    pub(crate) mirrored: u64,
+    pub mirrored: u64,
 }
 
 impl Probe {

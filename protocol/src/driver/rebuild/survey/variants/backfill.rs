@@ -5,7 +5,7 @@ use super::rebalance::try_sharding;
 use crate::admission::activity::{ActivityAnswer, Inlets};
 use crate::driver::rebuild::failure::refused as failed;
 use crate::driver::rebuild::pair::Pair;
-use crate::driver::rebuild::port::{Description, Question, RebuildPort};
+use crate::driver::rebuild::port::{ChecksumOf, Description, Queries, Rows, Tables, TextOf};
 use crate::driver::rebuild::reader::{NOT_DETERMINISTIC, Reader};
 use crate::driver::rebuild::request::Request;
 use crate::driver::rebuild::survey::scene::{Scene, listed};
@@ -94,7 +94,7 @@ fn route(
 
 /// Adds the views to the method, and what stands against them to the refusals. It gives the digests of their shardings.
 pub(super) async fn extend(
-    scene: &Scene<'_, impl RebuildPort>,
+    scene: &Scene<'_, impl Tables + Rows>,
     writers: &Writers<'_>,
     lookups: &[TableName],
     described: &Description,
@@ -104,7 +104,7 @@ pub(super) async fn extend(
     let (port, request, routes) = (scene.port, scene.request, scene.flow.origin.routes());
     let server = scene.pairs()?[0].server;
     let reader = Reader { port, method, server };
-    let own_zone = reader.ask(Question::OwnZone).await.map_err(|it| reader.refused(it))?;
+    let own_zone = reader.ask().text(TextOf::OwnZone).await.map_err(|it| reader.refused(it))?;
     let mut backfill = Backfill {
         kept: &request.flow.origin.views().cloned().unwrap_or_default(),
         aggregates: &described.aggregates,
@@ -115,7 +115,7 @@ pub(super) async fn extend(
     let (mut views, mut distributed) = (Vec::new(), described.others.iter().skip(routes.len()));
     for (route, structure) in routes.iter().zip(&described.others) {
         let mut zones = writers.zones_of(&route.view, &scene.inlets);
-        zones.extend(own_zone.iter().map(|it| it.partition.clone()));
+        zones.extend(own_zone.clone());
         let forwarded = route.through.as_ref().and_then(|_| distributed.next());
         match read_view(scene, route, structure, forwarded, zones).await {
             Ok(view) => views.push(view),
@@ -135,7 +135,7 @@ pub(super) async fn extend(
 
 /// `structure` describes the view's source, and `forwarded` its Distributed table.
 async fn read_view<'a>(
-    scene: &'a Scene<'_, impl RebuildPort>,
+    scene: &'a Scene<'_, impl Tables + Rows>,
     route: &'a Route,
     structure: &'a Structure,
     forwarded: Option<&'a Structure>,
@@ -161,7 +161,7 @@ async fn read_view<'a>(
 }
 
 /// Gives a refusal for each function of a view that does not give a row the same result at any time.
-async fn unsteady_functions(reader: &Reader<'_, impl RebuildPort>) -> Result<Vec<Finding>, Finding> {
+async fn unsteady_functions(reader: &Reader<'_, impl Rows>) -> Result<Vec<Finding>, Finding> {
     let mut refusals = Vec::new();
     for (_, feed) in reader.method.feeds() {
         for function in &feed.functions {
@@ -183,7 +183,7 @@ async fn unsteady_functions(reader: &Reader<'_, impl RebuildPort>) -> Result<Vec
 
 /// The tables that any view reads besides its own source, also through a plain view or a Distributed table.
 pub(in crate::driver::rebuild::survey) async fn lookups(
-    scene: &Scene<'_, impl RebuildPort>,
+    scene: &Scene<'_, impl Tables>,
 ) -> Result<Vec<TableName>, Finding> {
     let (port, names) = (scene.port, &scene.request.names);
     let own = sources::request(names, scene.flow.origin.routes());
@@ -255,12 +255,12 @@ fn unusable(view: &TableName, server: &Server, error: QueryError) -> Finding {
 
 /// Y-12: each view's query must run over a chunk, and give a row the same result at any time.
 pub(in crate::driver::rebuild::survey) async fn refusals_of_views(
-    reader: &Reader<'_, impl RebuildPort>,
+    reader: &Reader<'_, impl Tables + Rows>,
 ) -> Result<Vec<Finding>, Finding> {
     let mut refusals = unsteady_functions(reader).await?;
     for (method, feed) in reader.method.feeds() {
         let own = Reader { method, ..*reader };
-        let answer = own.ask(Question::Source(Chunk::default())).await;
+        let answer = own.ask().checksum(ChecksumOf::Source(Chunk::default())).await;
         refusals.extend(answer.err().map(|it| unusable(&feed.view, own.server, it)));
         if method.destination.crosses_shards() {
             let refuse = |why: &str| refused(&feed.view, format!("its Distributed table {why}"));

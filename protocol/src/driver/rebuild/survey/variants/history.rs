@@ -1,7 +1,7 @@
 //! Y-13: what a survey can tell of the history that a backfill would lose.
 
 use crate::driver::rebuild::pair::Pair;
-use crate::driver::rebuild::port::{Question, RebuildPort};
+use crate::driver::rebuild::port::{Queries, QueryLog, Rows, Tables};
 use crate::driver::rebuild::query_log::SurveyedLogs;
 use crate::driver::rebuild::reader::Reader;
 use crate::driver::rebuild::request::Request;
@@ -26,7 +26,7 @@ pub(super) fn guarded_history<'a>(request: &Request, method: &'a Method) -> Opti
 /// Y-13: finds a loss of history that the comparison of totals could miss. As far as that comparison can still name the partitions
 /// to keep, the loss only holds back the pause.
 pub(in crate::driver::rebuild::survey) async fn check_history(
-    scene: &Scene<'_, impl RebuildPort>,
+    scene: &Scene<'_, impl Tables + QueryLog>,
     logs: &mut SurveyedLogs,
     writers: &Writers<'_>,
     method: &Method,
@@ -75,10 +75,10 @@ pub(in crate::driver::rebuild::survey) async fn check_history(
 }
 
 /// Y-13: the keys and totals of the target must be comparable with those of the candidate.
-pub(super) async fn try_comparison(reader: &Reader<'_, impl RebuildPort>) -> Result<(), Finding> {
-    let question =
-        Question::Lost { ranges: Ranges::new(), keys: Keys::OfNewRows, now_seconds: 0, across: None };
-    let Err(error) = reader.ask(question).await else { return Ok(()) };
+pub(super) async fn try_comparison(reader: &Reader<'_, impl Rows>) -> Result<(), Finding> {
+    let Err(error) = reader.ask().lost_history(Ranges::new(), Keys::OfNewRows, 0, None).await else {
+        return Ok(());
+    };
     if error.is_transient() {
         return Err(reader.refused(error));
     }

@@ -15,7 +15,7 @@ pub(in crate::driver::rebuild) use replicate::check_copies;
 
 use super::scene::Scene;
 use super::writers::Writers;
-use crate::driver::rebuild::port::{Description, RebuildPort};
+use crate::driver::rebuild::port::{Description, Rows, Tables};
 use crate::driver::rebuild::reader::Reader;
 use crate::driver::rebuild::request::Request;
 use crate::rebuild::method::Method;
@@ -36,7 +36,7 @@ pub(super) struct Found<'a> {
 
 /// Gives the method its input and its destination, and returns what the record stores of them.
 pub(super) async fn extend(
-    scene: &Scene<'_, impl RebuildPort>,
+    scene: &Scene<'_, impl Tables + Rows>,
     Found { writers, lookups, described, storage }: Found<'_>,
     method: &mut Method,
     refusals: &mut Vec<Finding>,
@@ -60,7 +60,7 @@ pub(super) async fn extend(
 
 /// Runs the queries that only some variants have, over no rows.
 pub(super) async fn try_queries(
-    reader: &Reader<'_, impl RebuildPort>,
+    reader: &Reader<'_, impl Tables + Rows>,
     request: &Request,
 ) -> Result<(), Finding> {
     match request.flow.origin {

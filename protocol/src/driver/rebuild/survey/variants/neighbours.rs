@@ -1,7 +1,7 @@
 //! Y-14: the tables that must follow a rebalanced one, and whether they can.
 
 use crate::admission::activity::Inlets;
-use crate::driver::rebuild::port::RebuildPort;
+use crate::driver::rebuild::port::Tables;
 use crate::driver::rebuild::survey::scene::{Scene, listed};
 use crate::observation::rebuild::{Both, SnapshotRequest, Table};
 use crate::rebuild::method::sharding::{Neighbours, Sharding};
@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 const LINES_MAX: usize = 9;
 const JUDGED_MAX: usize = 64;
 
-pub(super) async fn warnings(scene: &Scene<'_, impl RebuildPort>, sharding: &Sharding) -> Vec<String> {
+pub(super) async fn warnings(scene: &Scene<'_, impl Tables>, sharding: &Sharding) -> Vec<String> {
     let neighbours = sharding.neighbours(&scene.inlets, &scene.activity);
     let mut all = Vec::from_iter(listed(
         "inserts through these tables still follow another sharding key",
@@ -64,7 +64,7 @@ fn fed<P>(scene: &Scene<'_, P>) -> BTreeSet<TableName> {
 
 /// Gives a line for each table that would be refused, and then the command for each other one.
 async fn judge(
-    scene: &Scene<'_, impl RebuildPort>,
+    scene: &Scene<'_, impl Tables>,
     neighbours: &Neighbours,
     followers: &[TableName],
 ) -> Result<Vec<String>, Finding> {

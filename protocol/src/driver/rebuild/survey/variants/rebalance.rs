@@ -3,7 +3,7 @@
 use super::neighbours;
 use crate::driver::rebuild::failure;
 use crate::driver::rebuild::pair::Pair;
-use crate::driver::rebuild::port::{Description, Question, RebuildPort};
+use crate::driver::rebuild::port::{ChecksumOf, Description, Queries, Rows, Tables};
 use crate::driver::rebuild::reader::{NOT_DETERMINISTIC, Reader};
 use crate::driver::rebuild::survey::scene::Scene;
 use crate::rebuild::method::Method;
@@ -23,7 +23,7 @@ const MIXED_READS: &str = "the shards switch at different moments, and a Distrib
 
 /// Adds the sharding to the method, and each server's share to its storage.
 pub(super) async fn extend(
-    scene: &Scene<'_, impl RebuildPort>,
+    scene: &Scene<'_, impl Tables + Rows>,
     distributed: &TableName,
     described: &mut Description,
     storage: &mut BTreeMap<ServerUuid, Storage>,
@@ -52,7 +52,7 @@ pub(super) async fn extend(
 
 /// Y-14: the sharding key must be deterministic, and the `rebuildUser` must reach the other shards.
 pub(super) async fn try_sharding(
-    reader: &Reader<'_, impl RebuildPort>,
+    reader: &Reader<'_, impl Tables + Rows>,
     refuse: impl Fn(&str) -> Finding,
 ) -> Result<(), Finding> {
     let why = "has a sharding key that is neither deterministic nor rand(); choose another key";
@@ -63,5 +63,5 @@ pub(super) async fn try_sharding(
     if let Some(key) = reader.method.destination.sharding().and_then(|it| it.key.as_ref()) {
         reader.try_expression(key).await.map_err(unusable)?;
     }
-    reader.ask(Question::Shards).await.map(drop).map_err(unusable)
+    reader.ask().checksum(ChecksumOf::Shards).await.map(drop).map_err(unusable)
 }

@@ -5,7 +5,7 @@ use crate::driver::examination::admission_ask;
 use crate::driver::ports::Catalog;
 use crate::driver::rebuild::copier::copies;
 use crate::driver::rebuild::failure::refused;
-use crate::driver::rebuild::port::{Question, RebuildPort};
+use crate::driver::rebuild::port::{Queries, ReadPorts, Rows, Tables};
 use crate::driver::rebuild::reader::Reader;
 use crate::driver::rebuild::survey::scene::Scene;
 use crate::driver::rebuild::view::View;
@@ -33,7 +33,7 @@ const LOGGED_MS: u64 = 3_600_000;
 
 /// Makes the method a union if a shard has several plain copies, and says whether it has. Otherwise only the engine changes.
 pub(super) async fn extend(
-    scene: &Scene<'_, impl RebuildPort>,
+    scene: &Scene<'_, impl Tables>,
     storage: &mut BTreeMap<ServerUuid, Storage>,
     method: &mut Method,
 ) -> Result<bool, Finding> {
@@ -64,7 +64,7 @@ impl CopyChecks {
     /// Fails if the union would give wrong rows or wrong results. It gives the view the rows of each copy in any case.
     pub(in crate::driver::rebuild::survey) async fn check(
         &mut self,
-        scene: &Scene<'_, impl RebuildPort>,
+        scene: &Scene<'_, impl ReadPorts>,
         method: &Method,
         view: &mut View,
     ) -> Result<(), Finding> {
@@ -106,7 +106,7 @@ impl CopyChecks {
     /// Fails if a copy has had a DELETE, and shares keys with another that may still have the deleted rows.
     async fn check_deletes(
         &self,
-        scene: &Scene<'_, impl RebuildPort>,
+        scene: &Scene<'_, impl ReadPorts>,
         method: &Method,
         copies: &Copies,
     ) -> Result<(), Finding> {
@@ -125,7 +125,7 @@ impl CopyChecks {
 
     async fn sample(
         &mut self,
-        scene: &Scene<'_, impl RebuildPort>,
+        scene: &Scene<'_, impl Rows>,
         method: &Method,
         copies: &Copies,
         probe: &Probe,
@@ -139,16 +139,11 @@ impl CopyChecks {
         let Some(server) = scene.snapshot.servers.iter().find(|it| rivals.contains(&it.uuid)) else {
             return Ok(());
         };
-        let answer = Reader { port, method, server }.ask(Question::Shared(probe.clone())).await;
+        let answer = Reader { port, method, server }.ask().overlaps(probe).await;
         let answer = answer.map_err(|error| refused("a query over all replicas", &server.label, error))?;
         for rival in rivals {
-            let count = |kind: &str| {
-                let own =
-                    answer.iter().filter(|it| it.hash == method.shard_of(rival) && it.partition == kind);
-                own.map(|it| it.rows).sum::<u64>()
-            };
-            let (mirrored, shared) = (count("mirrored"), count("mirrored") + count("shared"));
-            self.overlaps.insert(rival.clone(), Overlap { sampled: count("own") + shared, shared, mirrored });
+            self.overlaps
+                .insert(rival.clone(), answer.get(&method.shard_of(rival)).copied().unwrap_or_default());
         }
         self.valid_until_ms = begun_ms + VALID_TIMES * (port.now().boot_ms - begun_ms);
         Ok(())
@@ -156,7 +151,7 @@ impl CopyChecks {
 }
 
 async fn check_surroundings(
-    scene: &Scene<'_, impl RebuildPort>,
+    scene: &Scene<'_, impl Tables>,
     method: &Method,
     copies: &Copies,
 ) -> Result<(), Finding> {
@@ -174,7 +169,7 @@ async fn check_surroundings(
 
 /// Y-21: fails unless every server has the same plain table, or each shard has it replicated already.
 pub(in crate::driver::rebuild) async fn check_copies(
-    port: &impl RebuildPort,
+    port: &impl Tables,
     names: &Names,
     snapshot: &TableSnapshot,
 ) -> Result<(), Finding> {

@@ -1,0 +1,217 @@
+//! The ports through which a rebuild reaches the servers, one for each job. A step names those that it uses. Each method that takes a
+//! list works on its servers side by side, and answers in the same order.
+
+mod queries;
+mod statements;
+
+pub use queries::*;
+pub use statements::*;
+
+use super::view::View;
+use crate::admission::activity::RunningQuery;
+use crate::admission::preflight::server_settings::Settings;
+use crate::authority::local::LocalOutcome;
+use crate::driver::ports::{Catalog, ControlTable, Environment};
+use crate::observation::mutation::Mutation;
+use crate::observation::parts::{Ends, Part};
+use crate::observation::rebuild::{Both, SnapshotRequest, Table, TableSnapshot};
+use crate::rebuild::candidate::redesign::clue::Clue;
+use crate::rebuild::chunks::threads::Allowance;
+use crate::rebuild::comparison::identity::Scan;
+use crate::rebuild::method::Method;
+use crate::rebuild::space::storage::Storage;
+use crate::rebuild::table::column::Column;
+use crate::rebuild::table::side::Structure;
+use crate::rebuild::variants::backfill::losses::Past;
+use crate::rebuild::variants::replicate::readers::Configuration;
+use crate::rebuild::writers::Profile;
+use crate::rebuild::writers::query_log::{Seen, Writer};
+use crate::rebuild::writers::refresh::Refresh;
+use crate::rebuild::writers::workload::{Scheduler, Traffic};
+use crate::record::VersionedRow;
+use crate::sql::parse::TableName;
+use crate::types::identity::{Names, ServerUuid};
+use crate::types::server_error::QueryError;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// How the query ids of a rebuild's statements begin.
+pub const QUERY_PREFIX: &str = "chpub1-rebuild-";
+
+/// All that a survey needs. It sends no statement.
+pub trait ReadPorts: Tables + QueryLog + Rows + Workloads {}
+impl<P: Tables + QueryLog + Rows + Workloads> ReadPorts for P {}
+
+pub trait RebuildPorts: ReadPorts + Statements {}
+impl<P: ReadPorts + Statements> RebuildPorts for P {}
+
+/// The operator's process around the rebuild.
+pub trait Process: Environment + Sync {
+    fn sleep(&self, ms: u64) -> impl Future<Output = ()> + Send;
+    /// The rebuild has made progress, or its record has changed.
+    fn announce(&self, view: &View);
+    /// Whether people can see the announced pause yet.
+    fn shows_the_pause(&self) -> bool;
+    /// The process is stopping or the object has changed, so no pause begins or lasts.
+    fn is_interrupted(&self) -> bool;
+}
+
+/// What the system tables show now.
+pub trait Tables: Process {
+    fn catalog(&self) -> &(impl Catalog + Sync);
+    fn snapshot(&self, ask: &SnapshotRequest) -> impl Future<Output = TableSnapshot> + Send {
+        self.catalog().snapshot(ask)
+    }
+    fn describe(&self, names: &Names, others: &[TableName]) -> impl Reply<Description>;
+    /// Y-19: the disks of every server.
+    fn storage(&self, names: &Names) -> impl Reply<BTreeMap<ServerUuid, Storage>>;
+    /// Y-1: the state of a dictionary, if the server has it.
+    fn dictionary(&self, server: &ServerUuid, name: &TableName) -> impl Reply<Option<Dictionary>>;
+    /// Whether every server knows this setting of MergeTree tables.
+    fn has_table_setting(&self, name: &str) -> impl Future<Output = bool> + Send;
+    /// Y-21: each server's place in its clusters, its macros, and its deduplication of plain tables.
+    fn configurations(&self) -> impl Reply<BTreeMap<ServerUuid, Configuration>>;
+    /// Y-12: one of these tables of which a row policy now hides rows from the `rebuildUser`, on any server.
+    fn filtered(&self, tables: &[TableName]) -> impl Reply<Option<TableName>>;
+    /// Y-12: the parts with these names, also those that a merge has replaced lately.
+    fn parts(&self, server: &ServerUuid, table: &TableName, names: &[&str]) -> impl Reply<Vec<Part>>;
+    /// Y-2: how many parts each partition will lose through the merges that are running.
+    fn merging_parts(&self, server: &ServerUuid, table: &TableName) -> impl Reply<BTreeMap<String, usize>>;
+    /// Y-1: those of these columns that some part of the table does not store.
+    fn unstored_columns(
+        &self,
+        server: &ServerUuid,
+        table: &TableName,
+        columns: &[&str],
+    ) -> impl Reply<Vec<String>>;
+    /// Y-3: the mutations of a table that have finished on this server.
+    fn finished_mutations(&self, server: &ServerUuid, table: &TableName) -> impl Reply<Vec<Mutation>>;
+    /// Y-2: the lowest uncommitted block of each partition below these Keeper paths.
+    fn uncommitted(&self, paths: &[(ServerUuid, String)]) -> impl Reply<Vec<Ends>>;
+    /// Y-13: what one server still shows of the past of a view, of its source and of the target.
+    fn past(&self, server: &ServerUuid, view: &TableName, source: &Table, target: &Table)
+    -> impl Reply<Past>;
+    /// Y-6: the tables that have the mark of a pause, in every database of every server.
+    fn paused_tables(&self) -> impl Reply<BTreeSet<TableName>>;
+    /// Y-4: whether the DDL queue has an unfinished entry.
+    fn has_backlog(&self) -> impl Reply<bool>;
+    /// Y-9: the state of these refreshable views on every server that has them.
+    fn refreshes(&self, views: &[TableName]) -> impl Reply<Vec<Refresh>>;
+    /// Y-4: the writes of this kind that are running on any server.
+    fn background_writes(&self, of: &Background) -> impl Reply<Writes>;
+}
+
+/// What `system.query_log` shows of the past.
+pub trait QueryLog: Process {
+    /// Flushes the query log on every server, with the name of each.
+    fn flush_logs(&self) -> impl Future<Output = Vec<(String, LocalOutcome)>> + Send;
+    /// Whether every server has a query log that is not filtered, and has a row from this time on.
+    fn logs_queries(&self, since_ms: u64) -> impl Reply<bool>;
+    /// Y-9: the inserts of this time that name one of the tables, each kind with the times of its first and its last.
+    /// Y-17: also those into other tables that a wait in their workload would lose.
+    fn writers(
+        &self,
+        tables: &[TableName],
+        from_seconds: u64,
+        until_seconds: Option<u64>,
+    ) -> impl Reply<Vec<(Writer, Seen)>>;
+    /// Y-9: the logged inserts since this time that a pause, a switch or the wait in this workload has refused, each kind with its number.
+    fn refused_inserts(&self, since_ms: u64, workload: Option<&str>) -> impl Reply<Vec<(RunningQuery, u64)>>;
+    /// Y-8: the logged statements since this time that kill a mutation, or that mention the target and move parts, remove or hide
+    /// rows, or end its numbering.
+    fn hidden_changes(&self, names: &Names, since_ms: u64) -> impl Reply<Vec<Logged>>;
+    /// Y-12: whether a statement that was logged since this time may have changed which row policies apply to these tables.
+    fn policies_changed(&self, tables: &[TableName], since_ms: u64) -> impl Reply<bool>;
+    /// Y-13: when the query log shows the creation of a table, or 0.
+    fn logged_creation(&self, server: &ServerUuid, table: &TableName) -> impl Reply<u64>;
+    /// Y-21: the users whose logged queries since this time have `clusterAllReplicas` and the target's name.
+    fn readers_of_all_replicas(&self, names: &Names, since_ms: u64) -> impl Reply<BTreeSet<String>>;
+}
+
+/// The reads of the `rebuildUser`, which see rows or evaluate an author's expressions.
+pub trait Rows: Process {
+    fn queries<'a>(&'a self, method: &'a Method, server: &'a ServerUuid, effort: Effort)
+    -> impl Queries + 'a;
+    /// Y-12: the columns of a query's result, as the `rebuildUser`.
+    fn output(&self, server: &ServerUuid, query: &str) -> impl Reply<Vec<Column>, QueryError>;
+    /// Y-16: what the last error of the `rebuildUser` has pointed to.
+    fn clue(&self) -> Option<Clue>;
+    /// Y-14: the query that people run for the keys that a scan across shards finds.
+    fn listing(&self, method: &Method, scan: &Scan) -> Option<String>;
+}
+
+/// The workloads in which inserts wait during the switch (Y-17).
+pub trait Workloads: Process {
+    /// Y-17: the workloads of every server, and what the operator may do with them.
+    fn schedulers(&self) -> impl Reply<Vec<Scheduler>>;
+    /// Y-17: the state of one workload, and its running queries.
+    fn traffic(&self, server: &ServerUuid, workload: &str) -> impl Reply<Traffic>;
+    /// Y-17: runs a query without any effect in this workload. It may wait until the workload is opened.
+    fn enter_workload(
+        &self,
+        server: &ServerUuid,
+        workload: &str,
+    ) -> impl Future<Output = LocalOutcome> + Send;
+    /// Y-17: stores the asynchronous inserts that the server has queued.
+    fn flush_inserts(&self, server: &ServerUuid) -> impl Future<Output = LocalOutcome> + Send;
+}
+
+/// The record in the control table, and the statements that a write of it allows.
+pub trait Statements: Tables {
+    fn control(&self) -> &(impl ControlTable + Sync);
+    /// Reads a row of the control table on the first server, and gives up soon if that hangs.
+    fn read_on_first(
+        &self,
+        key: &str,
+    ) -> impl Future<Output = Option<(ServerUuid, Option<VersionedRow>)>> + Send;
+    /// Sends each statement once.
+    fn send(&self, orders: &[Order]) -> impl Future<Output = Vec<LocalOutcome>> + Send;
+}
+
+/// Running writes, each with its server and a text that stays the same until it has ended.
+pub type Writes = BTreeSet<(ServerUuid, String)>;
+
+/// The writers that no process list shows.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Background {
+    pub has_buffer: bool,
+    /// Kafka tables.
+    pub consumers: Vec<TableName>,
+    /// The running and the queued merges of these tables.
+    pub merging: Vec<TableName>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Description {
+    pub profiles: Vec<Profile>,
+    pub structures: Both<Structure>,
+    /// The structures of the other tables, in the order in which they were named.
+    pub others: Vec<Structure>,
+    /// The aggregate functions in lower case, if there are other tables.
+    pub aggregates: BTreeSet<String>,
+    pub allowances: Vec<Allowance>,
+    /// The tables of which a row policy hides rows from the user that copies them.
+    pub filtered: BTreeSet<TableName>,
+    /// Of the pinned settings that not every version knows, those that each server has.
+    pub newer_settings: BTreeMap<ServerUuid, BTreeSet<String>>,
+    /// Each server's values of the settings that decide what a definition means.
+    pub settings: BTreeMap<ServerUuid, Settings>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, serde::Deserialize)]
+#[non_exhaustive]
+pub struct Dictionary {
+    /// It is empty until the dictionary is loaded.
+    pub layout: String,
+    /// This number changes with each reload.
+    pub load: u64,
+}
+
+/// Statements in a query log that differ only in their values.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Logged {
+    pub query: RunningQuery,
+    /// In upper case, such as `DROP PART`.
+    pub verb: String,
+    /// The ids of the partitions whose parts they name.
+    pub partitions: BTreeSet<String>,
+}

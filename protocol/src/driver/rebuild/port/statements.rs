@@ -1,0 +1,81 @@
+//! The statements that a rebuild sends.
+
+use super::queries::{Deletion, Effort};
+use crate::rebuild::chunks::chunk::Chunk;
+use crate::rebuild::method::Method;
+use crate::sql::marks::Mark;
+use crate::sql::parse::TableName;
+use crate::types::identity::ServerUuid;
+
+/// What a statement does to the rows of the candidate.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Change {
+    Copy {
+        chunk: Chunk,
+        effort: Effort,
+    },
+    Delete(Deletion),
+    /// A lightweight DELETE, which rewrites no column.
+    Mask(Deletion),
+}
+
+/// One statement, which a verified write of the rebuild's record has allowed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Order {
+    pub server: ServerUuid,
+    pub query_id: String,
+    pub statement: Statement,
+    /// No byte of it may leave after this time, by the monotonic clock.
+    pub by_ms: u64,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Statement {
+    /// Sets the mark's setting to a value, or resets it.
+    Set {
+        table: TableName,
+        mark: Mark,
+        value: Option<String>,
+    },
+    /// It has no effect if it starts after `until_seconds`, by its server's clock.
+    Rows {
+        method: Box<Method>,
+        change: Change,
+        until_seconds: u64,
+    },
+    /// Y-19: it acts on one replica.
+    Move {
+        table: TableName,
+        partition: String,
+        volume: String,
+    },
+    /// Y-2: has a replicated table choose a merge now. On 24.8 it does so even while merges are held.
+    Merge(TableName),
+    /// Sends what this Distributed table has queued.
+    Flush(TableName),
+    /// Y-17: replaces a workload. The text is what follows `CREATE WORKLOAD`.
+    Workload(String),
+    /// Stops the statement with this query id.
+    Kill(String),
+    /// Y-16: does nothing if the table exists.
+    Create(NewTable),
+    Drop(TableName),
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct NewTable {
+    pub name: TableName,
+    /// A Replicated database chooses it.
+    pub uuid: Option<String>,
+    /// What follows the name.
+    pub definition: String,
+    /// A column without a time zone gets the one that this table has.
+    pub target: TableName,
+    pub flattens_nested: bool,
+    /// Experimental types and indexes are then allowed only if the user's profile says so.
+    pub has_new_elements: bool,
+    /// The same holds for a TTL that the server calls suspicious.
+    pub has_new_ttl: bool,
+}
