@@ -30,7 +30,8 @@ impl Destination {
         let end = End::connect(session, reach, database, "--url").await?;
         if end.all.servers.iter().any(|it| it.shard > 1) {
             return Err(Refused(format!(
-                "the new cluster {} has several shards. Import into a cluster of one shard, add the others, and then run `rebalance`",
+                "the new cluster {} has several shards. Import into a cluster of one shard, and then add the others with the same tables. \
+                 Give each table a Distributed table, and run `rebalance` for it",
                 servers.cluster
             )));
         }

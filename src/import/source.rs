@@ -160,8 +160,8 @@ impl Source {
 fn check_beside(source: &End, new: &End) -> Result<()> {
     if source.all.servers.iter().any(|it| it.shard > 1) {
         return Err(Refused(
-            "the source has several shards, and an import takes one. Gather the rows in a database of one shard first, and name a cluster \
-             of only its replicas with --from-clickhouse-cluster".to_owned(),
+            "the source has several shards, and an import takes one. Gather the rows in a database of one shard first. Name it with \
+             --from-database, and a cluster of only that shard's replicas with --from-clickhouse-cluster".to_owned(),
         ));
     }
     if source.database == new.database && new.all.servers.iter().any(|it| it.id == source.server().id) {
