@@ -11,6 +11,9 @@ steps:
   - run: import $db
     json: {result: Copied, created: [events, daily, to_daily], errors: [], warnings: [], byHand: []}
     tables: {events: {state: Copied, rows: 300, copiedPartitions: 3}}
+  - run: import $db
+    text: true
+    says: [while 2 table(s) are published]
   - new_each: SELECT (SELECT count() FROM events), (SELECT count() FROM daily)
     gives: 0 0
   - run: import $db --finish --stop-writers $ask

@@ -144,9 +144,16 @@ fn tables(tables: &[TableReport]) -> String {
 
 /// Says how long the writers would have to stop, and for which tables.
 pub(super) fn pause<'a>(tables: impl IntoIterator<Item = &'a TableReport>) -> String {
+    let tables = Vec::from_iter(tables);
+    let count = tables.iter().filter(|it| it.state == State::Copied && it.rows > 0).count();
+    let publications = format!("while {count} table(s) are published, which takes roughly a second for each");
     match changed(tables) {
-        Some(changed) => format!("{changed} The writers would stop for about that long, and for the publications."),
-        None => "No partition has changed since it was copied, so the writers would stop only for the publications.".to_owned(),
+        Some(changed) => {
+            format!("{changed} The writers would stop for about that long, and also {publications}.")
+        }
+        None => {
+            format!("No partition has changed since it was copied. The writers would stop {publications}.")
+        }
     }
 }
 
