@@ -1,6 +1,6 @@
-//! The new database. It creates the schema and the working tables, and gives these their names.
+//! The new database. It creates the schema and the working tables, gives these their names, and looks into the tables that they replace.
 
-use super::end::{End, Objects};
+use super::end::{End, Named, Objects};
 use super::report::{Report, State, TableReport};
 use super::rules::names;
 use super::rules::schema::Creation;
@@ -10,7 +10,7 @@ use crate::diff::Reach;
 use crate::loader::Error::Refused;
 use crate::loader::{Candidate, PLAIN_COLUMNS, Route, Session, Target, setting_to_allow};
 use publication_protocol::sql::quoting::identifier;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 
 pub(crate) struct Destination {
@@ -93,6 +93,42 @@ impl Destination {
             .map(|it| TableReport { state: State::Dropped, ..TableReport::of(it) })
             .collect();
         Ok(())
+    }
+
+    /// Gives an error for each old table that has rows on some server, although it was replaced for being empty.
+    /// The map leads from the name of an old table to that of its target.
+    pub(crate) async fn late_rows(&self, old_tables: &BTreeMap<String, String>) -> Result<Vec<String>> {
+        let select = format!(
+            "SELECT DISTINCT table AS name FROM (SELECT table FROM system.parts WHERE active AND rows > 0 AND {})",
+            self.end.among(old_tables.keys())
+        );
+        let found = self.end.all.ask::<Named>(&select).await?;
+        let with_rows = BTreeSet::from_iter(found.values().flatten().map(|it| &it.name));
+        let errors = old_tables.iter().filter(|(old, _)| with_rows.contains(old)).map(|(old, table)| {
+            let (old, kept) = (self.servers.sibling(old), self.servers.sibling(&format!("{table}_late")));
+            let on_cluster = self.servers.on_cluster();
+            format!(
+                "{table} got rows on the new cluster just before it was published. They are only in its old table, which expires a week \
+                 after that. Stop what writes there, keep the rows or drop them with one of these statements, and run the command again:\n  \
+                 RENAME TABLE {old} TO {kept}{on_cluster}\n  DROP TABLE {old}{on_cluster}"
+            )
+        });
+        Ok(errors.collect())
+    }
+
+    /// Drops the old tables that are still empty, and gives the errors of [`Self::late_rows`] for the others.
+    pub(crate) async fn drop_old_tables(&self, old_tables: &BTreeMap<String, String>) -> Result<Vec<String>> {
+        let objects = self.end.objects().await?;
+        let present = old_tables.iter().filter(|(old, _)| objects.everywhere().any(|it| it.name == **old));
+        // An INSERT that began before the swap can still commit, so each table is looked at right before its DROP.
+        let dropped = each(present, async |(old, table)| -> Result<_> {
+            let errors = self.late_rows(&BTreeMap::from([(old.clone(), table.clone())])).await?;
+            if errors.is_empty() {
+                self.drop_table(old).await?;
+            }
+            Ok(errors)
+        });
+        Ok(dropped.await?.concat())
     }
 
     pub(super) async fn target(&self, table: &str) -> Result<Target> {

@@ -102,6 +102,11 @@ impl Run<'_> {
         if code != 0 {
             return Ok(code);
         }
+        let old_tables = self.publications.earlier().await?.old_tables;
+        self.report.errors.extend(self.destination.drop_old_tables(&old_tables).await?);
+        if !self.report.errors.is_empty() {
+            return Ok(REFUSED);
+        }
         let after = "the tables were published, but they may lack the source's last rows";
         let changed = import.look().await.map_err(|error| error.within(after))?;
         if !changed.is_empty() {

@@ -237,6 +237,7 @@ impl<'a> Run<'a> {
         if !self.args.dry_run {
             self.destination.take_back_candidates(&earlier.submitted).await?;
         }
+        self.report.errors.extend(self.destination.late_rows(&earlier.old_tables).await?);
         screen::beside(self.progress, self.destination, import.survey(&earlier.published, self.report))
             .await?;
         if self.args.dry_run {

@@ -18,7 +18,13 @@ use crate::presentation::note::Level;
 use kube::ResourceExt;
 use kube::api::ListParams;
 use publication_protocol::types::rule::Rule;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// A publication has this annotation if its target was empty at the last look, and the user has not let it be replaced.
+const EMPTY_TARGET_ANNOTATION: &str = "clickhouse.dpone.dev/empty-target";
+/// Such a target is retained for this long, so that a later run can still look into it.
+const EMPTY_TARGET_RETENTION: Duration = Duration::from_secs(7 * 86_400);
 
 pub(super) struct Publications<'a> {
     args: &'a Args,
@@ -35,6 +41,8 @@ pub(super) struct Earlier {
     pub submitted: BTreeSet<String>,
     /// These are the digests of the sources from which tables were published.
     pub published: BTreeSet<String>,
+    /// These retained tables were replaced because they were empty. Each has the name of its target.
+    pub old_tables: BTreeMap<String, String>,
 }
 
 impl<'a> Publications<'a> {
@@ -56,6 +64,7 @@ impl<'a> Publications<'a> {
             earlier
                 .submitted
                 .extend((outcome != Some(Outcome::Failed)).then(|| object.spec.candidate.clone()));
+            earlier.old_tables.extend(empty_old_table(&object).map(|it| (it, object.spec.target.clone())));
             match outcome {
                 Some(Outcome::Succeeded) => _ = earlier.published.insert(digest),
                 Some(Outcome::Failed) => {}
@@ -142,6 +151,7 @@ impl<'a> Publications<'a> {
                 (TABLE_ROWS_ANNOTATION, ready.rows.to_string()),
             ];
             annotations.extend(ready.structure.clone().map(|digest| (COPIED_FROM_ANNOTATION, digest)));
+            annotations.extend((!ready.replaces).then(|| (EMPTY_TARGET_ANNOTATION, "true".to_owned())));
             submission.create(&submission.spec, &annotations).await
         };
         each(candidates, create).await
@@ -166,20 +176,21 @@ impl<'a> Publications<'a> {
         Ok(code)
     }
 
-    /// A target whose writes are discarded is retained, so that none of its rows is lost.
+    /// Even an empty target is retained, because a row can reach it until the swap.
     fn submission(&self, ready: &Ready, discards_writes: bool) -> Submission<'_> {
         let rows = if ready.is_exact {
             Rows { exact: Some(ready.rows), min: None, ..Rows::ANY }
         } else {
             Rows { max: Some(ready.rows), ..Rows::ANY }
         };
+        let retention = if ready.replaces { self.args.retain } else { EMPTY_TARGET_RETENTION };
         let spec = Spec {
             cluster_ref: Some(self.cluster.clone()),
             database: Some(self.args.names().0.to_owned()),
             target: Some(ready.table.clone()),
             candidate: Some(ready.candidate.clone()),
             rows: Some(rows),
-            retain: discards_writes.then(|| Retain::of(self.args.retain)),
+            retain: Some(Retain::of(retention)),
             discard_writes: discards_writes,
             ..Spec::default()
         };
@@ -223,6 +234,14 @@ impl<'a> Publications<'a> {
             self.kube.namespace()
         )
     }
+}
+
+/// Gives the name under which the publication has retained a target that was empty at the last look.
+fn empty_old_table(object: &ClusterPublication) -> Option<String> {
+    let status =
+        object.status.as_ref().filter(|_| object.annotations().contains_key(EMPTY_TARGET_ANNOTATION))?;
+    let own = status.retained.iter().find(|it| Some(&it.operation_id) == status.operation_id.as_ref())?;
+    Some(own.table.clone())
 }
 
 /// Keeps the last status of a publication, and says only what it waits for.

@@ -67,6 +67,8 @@ enum Action {
     Same(Vec<String>),
     /// Runs the statements that the last run has printed for these objects. At `new_each`, only an INSERT runs on every server.
     Follow(BTreeMap<String, Vec<String>>),
+    /// Runs the line of the last run's errors that begins with these words, on the first new server.
+    Remedy(String),
     /// Gives the servers of each place these settings.
     Configure(BTreeMap<String, String>),
     /// From now on, the URL of this side leads to its second server.
@@ -222,6 +224,13 @@ impl Player<'_, '_> {
                 for (place, names) in places {
                     self.follow(&place, &names).await?;
                 }
+            }
+            Action::Remedy(begin) => {
+                let outcome = self.last.as_ref().context("an earlier run")?;
+                let report = outcome.json()?;
+                let errors = report["errors"].as_array().into_iter().flatten().filter_map(Value::as_str);
+                let statement = errors.flat_map(str::lines).find(|line| line.trim().starts_with(&begin));
+                self.stage.new.sql(0, statement.ok_or_else(|| outcome.lacks(&begin))?).await?;
             }
             Action::Configure(places) => {
                 for (place, xml) in places {
