@@ -132,7 +132,6 @@ fn decisions_of_the_rebuild_import_only_earlier_ones() {
         ("table", "block_numbers column query expression aggregates side narrow_sum"),
         ("candidate", "mapping filter dictionaries redesign"),
         ("chunks", "threads unit chunk memory tails sources"),
-        ("comparison", "division identity criteria"),
         ("space", "storage crowding"),
     ] {
         let (files, path) = (format!("protocol/src/rebuild/{folder}"), format!("crate::rebuild::{folder}::"));
