@@ -149,6 +149,32 @@ fn sql_of_the_rebuild_imports_only_earlier_files() {
     );
 }
 
+/// Text for people may name a variant anywhere.
+#[test]
+fn few_shared_files_name_a_variant_of_the_rebuild() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let shared = [
+        "protocol/src/rebuild",
+        "protocol/src/driver/rebuild",
+        "src/clickhouse/rebuild",
+        "src/clickhouse/sql/rebuild",
+    ];
+    let is_variant =
+        |word: &str| ["backfill", "rebalance", "replicate", "replicates", "union"].contains(&word);
+    let mut naming = Vec::new();
+    for file in shared.iter().flat_map(|it| sources(&root.join(it))) {
+        let outside_of_strings = String::from_iter(code(&file).replace("\\\"", "").split('"').step_by(2));
+        let mut statements = outside_of_strings.split(';').filter(|it| !it.trim_start().starts_with("use "));
+        let names_one =
+            statements.any(|it| it.to_lowercase().split(|c: char| !c.is_alphabetic()).any(is_variant));
+        if names_one && !file.parent().unwrap().strip_prefix(root).unwrap().iter().any(|it| it == "variants")
+        {
+            naming.push(file.strip_prefix(root).unwrap().display().to_string());
+        }
+    }
+    assert!((1..=5).contains(&naming.len()), "match the origin or the destination instead: {naming:?}");
+}
+
 #[test]
 fn operator_folders_import_only_earlier_ones() {
     let order = [

@@ -1,4 +1,4 @@
-//! Y-17: reads the workloads of the servers.
+//! Reads the workloads of the servers (Y-17).
 
 use super::catalog::checkup::own_grants;
 use super::sql::{Inner, workload as sql};

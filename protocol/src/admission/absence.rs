@@ -1,4 +1,4 @@
-//! a rollback while replicas do not respond.
+//! Decides whether a rollback may go on while some replicas do not respond.
 //!
 //! Admission and the last check judge a cluster of the replicas that respond. The record binds all replicas, so every rule that
 //! follows the dispatch waits for the absent ones as usual.

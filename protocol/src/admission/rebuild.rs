@@ -1,4 +1,4 @@
-//! Y-5, Y-6: what a rebuild adds to the admission and the last check of its publication.
+//! Checks what a rebuild adds to the admission and the last check of its publication (Y-5, Y-6).
 
 use crate::admission::Terms;
 use crate::admission::preflight::PreflightAnswer;
@@ -104,7 +104,7 @@ pub(crate) fn referenced() -> Finding {
     Rule::Y1.blocks(ErrorCode::UnsupportedTopology, message)
 }
 
-/// Y-6: outside of its rebuild, a marked table would refuse inserts, or may have only some of its rows.
+/// Outside of its rebuild, a marked table would refuse inserts, or may have only some of its rows (Y-6).
 pub(crate) fn marked(names: &Names, facts: &PreflightAnswer) -> Option<Finding> {
     let tables = facts.members.iter().flat_map(|its| &its.definitions);
     let mut own = tables.filter(|it| it.name.database == names.database && it.name.table == names.candidate);
@@ -117,8 +117,8 @@ pub(crate) fn marked(names: &Names, facts: &PreflightAnswer) -> Option<Finding> 
     Some(Rule::Y6.blocks(ErrorCode::CandidateInvalid, message))
 }
 
-/// Y-7: the last check. Every replica must read the sealed record, because the one that wrote `Prepared` cannot miss an
-/// earlier end of the pause. A later one finds `Prepared`, and releases it.
+/// The last check. Every replica must read the sealed record, because the one that wrote `Prepared` cannot miss an earlier end of the
+/// pause. A later one finds `Prepared`, and releases it (Y-7).
 pub(crate) fn still_sealed(extension: &Extension, read: &AuthorityRead) -> Result<Rebuild, Finding> {
     read_failures(&read.failures).map_or(Ok(()), Err)?;
     let is_sealed = |it: &Rebuild| it.is_sealed() && Some(&it.rebuilt()) == extension.rebuild.as_deref();
@@ -128,7 +128,7 @@ pub(crate) fn still_sealed(extension: &Extension, read: &AuthorityRead) -> Resul
     each.try_fold(None, |_, sealed| sealed.map(Some)).flatten().ok_or_else(unpaused)
 }
 
-/// Y-8: both tables are paused on every server, and are what the proof has compared.
+/// Both tables are paused on every server, and are what the proof has compared (Y-8).
 pub(crate) fn unchanged(record: &Rebuild, snapshot: &TableSnapshot) -> Result<(), Finding> {
     read_failures(&snapshot.failures).map_or(Ok(()), Err)?;
     let names = &record.names;

@@ -1,4 +1,4 @@
-//! what the target's retained generations demand of a publication or a rollback.
+//! Checks what the target's retained generations demand of a publication or a rollback.
 
 use crate::observation::database::is_replicated;
 use crate::observation::generation::{GenerationIdentity, TableFact};
@@ -58,7 +58,7 @@ pub(crate) fn restored<'a>(
     Ok(wanted)
 }
 
-/// Y-21: fails if the generation is the plain copies that a union has replaced. `recorded` is the inventory that its identities follow.
+/// Fails if the generation is the plain copies that a union has replaced. `recorded` is the inventory that its identities follow (Y-21).
 pub(crate) fn check_undivided(kept: &Retained, recorded: &Inventory) -> Result<(), Finding> {
     let were_copies = kept.identities.iter().flatten().all(|it| !it.is_replicated())
         && recorded.shards().iter().any(|shard| shard.len() > 1);
@@ -108,8 +108,8 @@ pub(crate) fn holding<'a>(
     })
 }
 
-/// no member has the generation, and some have another table under its name. RESTORE gives a table a new UUID, so nothing
-/// proves what that table is, and only a person may drop it.
+/// No member has the generation, and some have another table under its name. RESTORE gives a table a new UUID, so nothing proves what that
+/// table is, and only a person may drop it.
 pub(crate) fn replaced(
     names: &Names,
     kept: &Retained,
@@ -136,8 +136,8 @@ pub(crate) fn replaced(
     Some(Rule::R5.blocks(ErrorCode::UnsafeCleanupIdentity, message))
 }
 
-/// a rollback publishes the recorded generation and nothing else. G-3: no candidate lies below the Keeper path of a
-/// generation, because dropping that would delete it.
+/// A rollback publishes the recorded generation and nothing else. No candidate lies below the Keeper path of a generation, because dropping
+/// that would delete it (R-6, G-3).
 pub(crate) fn judge_candidate(
     names: &Names,
     generations: &[Retained],
@@ -174,7 +174,7 @@ pub(crate) fn is_below(table: &GenerationIdentity, kept: &Retained) -> bool {
     })
 }
 
-/// a table with a retired name of this target that its record does not list. Nothing will ever drop it.
+/// A table with a retired name of this target that its record does not list. Nothing will ever drop it.
 pub fn forgotten(record: &Record, extension: &Extension, table: &str) -> Option<Finding> {
     let is_listed = record.generations(extension).iter().any(|kept| kept.name == table);
     let is_in_use = !record.phase.is_final()

@@ -1,4 +1,4 @@
-//! judges a leftover candidate, and takes the target's record for the move that drops it.
+//! Judges a leftover candidate, and takes the target's record for the move that drops it.
 //!
 //! The record that is written is that of an expiry, so the upkeep sends the statements, also after a restart.
 
@@ -40,7 +40,7 @@ pub struct Pruner<'a, C, K, E> {
     pub environment: &'a E,
     /// Root of the control table.
     pub root: RootId,
-    /// B-1: counts only where the catalog lacks the column.
+    /// Counts only where the catalog lacks the column (B-1).
     pub declared_internal_replication: bool,
     /// Whom the record names while the move holds it: the PublicationCluster.
     pub owner: Owner,

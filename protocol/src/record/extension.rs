@@ -1,4 +1,4 @@
-//! O-1: what a record in format 2 holds beside its [`super::Payload`], whose fields are fixed by release 0.1.0.
+//! Defines what a record in format 2 holds beside its [`super::Payload`], whose fields are fixed by release 0.1.0 (O-1).
 
 use super::{Checked, Membership, Payload, Repair, Retention};
 use crate::observation::database::ReplicatedDatabase;
@@ -20,19 +20,19 @@ pub struct Extension {
     /// member has the same.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub by_member: Vec<MemberTables>,
-    /// V-4: the rest of the cluster, if the inventory has only the holders of a placed table.
+    /// The rest of the cluster, if the inventory has only the holders of a placed table (V-4).
     #[serde(default, skip_serializing_if = "super::Others::is_empty")]
     pub others: super::Others,
     /// The generations that were retained when the operation began, oldest first. See [`super::Record::generations`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub retained: Vec<Retained>,
-    /// P-6: the tables' database, if it is `Replicated`.
+    /// The tables' database, if it is `Replicated` (P-6).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub database: Option<ReplicatedDatabase>,
-    /// what this operation does about retained generations.
+    /// What this operation does about retained generations.
     #[serde(default, skip_serializing_if = "Retention::is_default")]
     pub retention: Retention,
-    /// the check results and the approval of this operation.
+    /// The check results and the approval of this operation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub checked: Option<Box<Checked>>,
     /// S: the set that this operation belongs to.
@@ -41,28 +41,28 @@ pub struct Extension {
     /// Q: the repair of this operation's swap.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repair: Option<Box<Repair>>,
-    /// V-1: the replicas that hold the target, unless all do. Later operations inherit it.
+    /// The replicas that hold the target, unless all do. Later operations inherit it (V-1).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub placement: Option<Box<super::Placement>>,
-    /// V-2: the operation is a transition.
+    /// The operation is a transition (V-2).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub transition: Option<Box<super::Transition>>,
-    /// U-1: the references from and to the target. See [`super::Record::references_after`].
+    /// The references from and to the target. See [`super::Record::references_after`] (U-1).
     #[serde(default, skip_serializing_if = "super::References::is_default")]
     pub references: super::References,
-    /// T-3 to T-5: the partitions that this operation replaces.
+    /// The partitions that this operation replaces (T-3 to T-5).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub partial: Option<Box<super::Partial>>,
-    /// T-1: which partitions the earlier operations replaced. See [`super::Record::spans`].
+    /// Which partitions the earlier operations replaced. See [`super::Record::spans`] (T-1).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub spans: Vec<super::Span>,
-    /// the replicas that this rollback started without.
+    /// The replicas that this rollback started without.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) absent: Option<Box<super::Absent>>,
-    /// Y-6: the rebuild that this publication ends.
+    /// The rebuild that this publication ends (Y-6).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) rebuild: Option<Box<super::rebuild::Rebuilt>>,
-    /// the last candidate, and the table before it. Later operations inherit the list.
+    /// The last candidate, and the table before it. Later operations inherit the list.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) loads: Vec<Load>,
 }
@@ -90,7 +90,7 @@ pub struct MemberTables {
 }
 
 impl MemberTables {
-    /// P-3: the member is in a shard that joined after the swap. Its target stays, and it has no old table.
+    /// The member is in a shard that joined after the swap. Its target stays, and it has no old table (P-3).
     pub(crate) fn keeps_target(&self) -> bool {
         self.predecessor.as_ref() == Some(&self.desired)
     }
@@ -109,22 +109,22 @@ pub struct Retained {
     pub until_ms: u64,
     /// In the order of the inventory; none where the member does not have it.
     pub identities: Vec<Option<GenerationIdentity>>,
-    /// T-5: the partitions that it holds, if it is a twin. Empty for a whole table.
+    /// The partitions that it holds, if it is a twin. Empty for a whole table (T-5).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub partitions: Vec<String>,
-    /// V-4: only the holders of a placed table have it.
+    /// Only the holders of a placed table have it (V-4).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) placed: bool,
-    /// a rebuild replaced it, so it lacks the rows that were inserted since.
+    /// A rebuild replaced it, so it lacks the rows that were inserted since.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) rebuilt: bool,
-    /// Y-14: its rows are on other shards than those of the table that replaced it.
+    /// Its rows are on other shards than those of the table that replaced it (Y-14).
     #[serde(default, rename = "rebalanced", skip_serializing_if = "std::ops::Not::not")]
     pub(crate) rows_moved: bool,
 }
 
 impl Extension {
-    /// P-6: the statement as it is sent to this record's database.
+    /// The statement as it is sent to this record's database (P-6).
     pub fn addressed(&self, statement: Statement) -> Statement {
         if self.database.is_some() { statement.without_cluster() } else { statement }
     }
@@ -134,12 +134,12 @@ impl Extension {
         *self == Self::default()
     }
 
-    /// P-3: each member's tables, in the order of the inventory.
+    /// Each member's tables, in the order of the inventory (P-3).
     pub fn tables(&self, payload: &Payload) -> Vec<MemberTables> {
         payload.inventory.members.iter().map(|member| self.tables_of(payload, &member.server_uuid)).collect()
     }
 
-    /// P-3: one member's tables. A server that is no member is measured against the first member's.
+    /// One member's tables. A server that is no member is measured against the first member's (P-3).
     pub fn tables_of(&self, payload: &Payload, server: &ServerUuid) -> MemberTables {
         self.own(&payload.inventory.members, server).cloned().unwrap_or_else(|| MemberTables {
             predecessor: payload.predecessor.clone(),
@@ -151,14 +151,14 @@ impl Extension {
         self.by_member.get(members.iter().position(|member| member.server_uuid == *server)?)
     }
 
-    /// P-1: the replica groups of the new table.
+    /// The replica groups of the new table (P-1).
     pub fn groups<'a>(&self, payload: &'a Payload) -> Vec<Vec<&'a Member>> {
         payload.inventory.groups(self.tables(payload).iter().map(|tables| &tables.desired))
     }
 
     /// Puts the lists that outlive an inventory into the order of the next one. A server that is new has nothing.
     ///
-    /// V-4: a generation stays on the former holders of a placed table. The new ones keep its identity, so that it can expire.
+    /// A generation stays on the former holders of a placed table. The new ones keep its identity, so that it can expire (V-4).
     pub(crate) fn realign(&mut self, from: &Inventory, to: &Inventory) {
         let is_placed = self.placement.is_some();
         let twin = self.partial.iter_mut().flat_map(|partial| &mut partial.twin);

@@ -1,4 +1,4 @@
-//! T-3 to T-5: what a record holds about a publication that replaces some partitions.
+//! Defines what a record holds about a publication that replaces some partitions (T-3 to T-5).
 //!
 //! Until COMMITTED the record binds the target as its old table and the source as its new one. From then on it binds them the
 //! other way round: the target stays, and the source is what the cleanup of section G drops.
@@ -26,13 +26,13 @@ const TWIN_BYTES_MAX: usize = 400;
 pub struct Partial {
     /// Their ids.
     pub partitions: Vec<String>,
-    /// T-5: how long the twin is kept. Without it there is no twin.
+    /// How long the twin is kept. Without it there is no twin (T-5).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retain_seconds: Option<u64>,
     /// The table that holds the old partitions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub twin: Option<Twin>,
-    /// S-4: the partitions go back to the twin's rows, and the twin is the source.
+    /// The partitions go back to the twin's rows, and the twin is the source (S-4).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub reverts: bool,
     /// What may be on its way to the servers.
@@ -45,7 +45,7 @@ pub struct Partial {
     /// The last error code that a server gave.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) error: Option<u32>,
-    /// C-6: of the last write, so that no other pass takes that write for its own.
+    /// Of the last write, so that no other pass takes that write for its own (C-6).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) nonce: Option<Digest>,
 }
@@ -62,11 +62,11 @@ pub(crate) enum PartialStep {
     RenamingTwin(String),
     CheckingTwin,
     Replacing,
-    /// T-4: the source gets this name, so that a late REPLACE fails.
+    /// The source gets this name, so that a late REPLACE fails (T-4).
     Fencing(String),
     /// The source had this name when the statement was sent.
     Judging(String),
-    /// T-4: the twin is dropped, because of this error or else a changed source. No REPLACE follows.
+    /// The twin is dropped, because of this error or else a changed source. No REPLACE follows (T-4).
     Withdrawing(Option<u32>),
 }
 
@@ -76,7 +76,7 @@ pub(crate) enum PartialStep {
 pub(crate) struct Group {
     /// Of its first member.
     pub(crate) shard: u32,
-    /// T-3: the content version of the source when it was admitted.
+    /// The content version of the source when it was admitted (T-3).
     pub(crate) source: Digest,
     /// The newest entry of the target's log before the last REPLACE was sent.
     pub(crate) log_index: u64,
@@ -96,7 +96,7 @@ pub(crate) struct Mark {
     pub(crate) replaced: bool,
 }
 
-/// T-5: a table with hard links to the old partitions.
+/// A table with hard links to the old partitions (T-5).
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[non_exhaustive]
@@ -133,7 +133,7 @@ impl Partial {
         (0..self.partitions.len()).filter(is_done).count()
     }
 
-    /// C-9: by how much the record can grow. The list is counted once more, as that of the retained twin.
+    /// By how much the record can grow. The list is counted once more, as that of the retained twin (C-9).
     pub(super) fn room(&self, payload: &Payload) -> usize {
         let marks = self.groups.len() * self.partitions.len() * MARK_BYTES_MAX;
         let twin = TWIN_BYTES_MAX + payload.desired.zookeeper_path.len();
@@ -166,7 +166,7 @@ impl FullRecord {
         self.bind(turned.collect());
     }
 
-    /// T-5: the twin as a retained generation, however the operation has ended.
+    /// The twin as a retained generation, however the operation has ended (T-5).
     pub(super) fn retained_twin(&self) -> Option<Retained> {
         let partial = self.extension.partial.as_deref().filter(|_| self.phase.is_final())?;
         let twin = partial.verified_twin()?;
@@ -195,7 +195,7 @@ impl FullRecord {
         spans
     }
 
-    /// C-9: the record must never give a statement another table's name.
+    /// The record must never give a statement another table's name (C-9).
     pub(super) fn check_partial(&self) -> Result<(), RecordError> {
         let Some(partial) = self.extension.partial.as_deref() else { return Ok(()) };
         let names = &self.payload.names;

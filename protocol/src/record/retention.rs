@@ -1,4 +1,4 @@
-//! what a record says about replaced generations that are kept.
+//! Defines what a record says about replaced generations that are kept.
 //!
 //! A retained generation changes its name, or is dropped, only in a *move*. That is an operation of its own, which takes the
 //! record in phase COMMITTED and publishes nothing. Its old table is the generation, and its candidate name is the name that the
@@ -20,7 +20,7 @@ pub struct Retention {
     /// How long the old table is kept.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seconds: Option<u64>,
-    /// the candidate is the generation that this operation replaced.
+    /// The candidate is the generation that this operation replaced.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restores: Option<Digest>,
     /// The operation is a move.
@@ -48,7 +48,7 @@ pub enum Destination {
     Dropped,
     /// It stays under a fresh retired name.
     Retired,
-    /// it gets the candidate name of a rollback.
+    /// It gets the candidate name of a rollback.
     Candidate(String),
 }
 
@@ -88,7 +88,7 @@ impl Retained {
                 && self.identities.iter().flatten().any(|it| replicates(it) || it.uuid == found.uuid))
     }
 
-    /// a rollback has given it a candidate name, and has not published it.
+    /// A rollback has given it a candidate name, and has not published it.
     pub(crate) fn is_staged(&self, target: &str) -> bool {
         !is_retired_name(target, &self.name)
     }
@@ -187,7 +187,7 @@ impl FullRecord {
                 }
             }));
         } else if let Some(repair) = self.extension.repair.as_deref().filter(|repair| repair.is_reverted()) {
-            // a rollback that was reverted leaves its table under the repair's last name.
+            // A rollback that was reverted leaves its table under the repair's last name.
             let restored = all.iter_mut().find(|kept| Some(kept.operation) == *restores);
             if let Some((kept, home)) = restored.zip(repair.home()) {
                 home.clone_into(&mut kept.name);
@@ -197,7 +197,7 @@ impl FullRecord {
         all
     }
 
-    /// C-9: the extension must fit the record, and must never give a DROP or a RENAME another table's name.
+    /// The extension must fit the record, and must never give a DROP or a RENAME another table's name (C-9).
     pub(super) fn check_retention(&self) -> Result<(), RecordError> {
         let names = &self.payload.names;
         let Retention { seconds, restores, moves } = &self.extension.retention;

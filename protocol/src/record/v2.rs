@@ -1,4 +1,4 @@
-//! O-1: record format 2. It stores identities per member, a list of steps, and retained generations.
+//! Reads and writes record format 2, which stores identities per member, a list of steps, and retained generations (O-1).
 //!
 //! A row is read into a [`Payload`] and an [`Extension`]. A compare-and-swap would lose the actions and fields of later versions,
 //! so a row that has any is not converted. The reader gets [`RecordError::UnknownVersion`], and the row stays as it is.
@@ -43,7 +43,7 @@ pub(super) struct Stored {
     inventory: Inventory,
     #[serde(default, skip_serializing_if = "super::Others::is_empty")]
     others: super::Others,
-    /// P-6: the database, if it is `Replicated`.
+    /// The database, if it is `Replicated` (P-6).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     database: Option<ReplicatedDatabase>,
     /// Each distinct generation once, in the order of its first use below.

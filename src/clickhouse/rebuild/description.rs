@@ -1,4 +1,4 @@
-//! Y-1, Y-2: sorts out what one server says about the columns and keys of a rebuild's tables, and about its limits.
+//! Sorts out what one server says about the columns and keys of a rebuild's tables, and about its limits (Y-1, Y-2).
 
 use crate::clickhouse::stack::Stack;
 use publication_protocol::driver::rebuild::port::Description;

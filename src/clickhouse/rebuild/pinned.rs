@@ -1,4 +1,5 @@
-//! Y-2: the settings of a rebuild's statements. Neither their result nor their memory depends on the profile or on the server's cores.
+//! Pins the settings of a rebuild's statements. Neither their result nor their memory depends on the profile or on the server's cores
+//! (Y-2).
 
 use crate::clickhouse::ddl::partitions::FLATTEN;
 use crate::clickhouse::transport::heartbeat;
@@ -151,7 +152,7 @@ pub(super) fn altering() -> Settings {
     ])
 }
 
-/// Y-16: a copy of the target is allowed everything. What the author has added is not.
+/// A copy of the target is allowed everything. What the author has added is not (Y-16).
 pub(super) fn creating(new: &NewTable, mut of_a_copy: Vec<(String, String)>) -> Vec<(String, String)> {
     of_a_copy.retain(|(name, _)| match name.as_str() {
         FLATTEN => false,

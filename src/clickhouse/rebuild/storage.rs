@@ -1,4 +1,4 @@
-//! Y-19: sorts out what one server says about the disks of a rebuild's tables.
+//! Sorts out what one server says about the disks of a rebuild's tables (Y-19).
 
 use crate::clickhouse::sql::rebuild::storage as sql;
 use crate::clickhouse::stack::Stack;

@@ -36,7 +36,7 @@ pub struct ConnectionSpec {
     pub cluster: String,
     /// Database of the facade.
     pub control_database: String,
-    /// B-2: servers that endpoints are known to reach, by label; may be empty.
+    /// Servers that endpoints are known to reach, by label; may be empty (B-2).
     pub known_servers: BTreeMap<String, ServerUuid>,
 }
 
@@ -116,7 +116,7 @@ impl Connection {
         })
     }
 
-    /// P-7: with the platform's `accept.internalReplicationOff`.
+    /// With the platform's `accept.internalReplicationOff` (P-7).
     pub(crate) fn accepting_internal_replication_off(self, accepted: bool) -> Self {
         Self { internal_replication_off: accepted, ..self }
     }
@@ -225,7 +225,7 @@ impl Connection {
         self.transport.read::<T, Vec<T>>(endpoint, sql).await
     }
 
-    /// the query of a check.
+    /// The query of a check.
     pub(in crate::clickhouse) async fn read_long<T: RowOwned + RowRead + Read>(
         &self,
         endpoint: &Endpoint,
@@ -236,7 +236,6 @@ impl Connection {
         self.transport.read_long(endpoint, sql, limits, settings).await
     }
 
-    /// C-4.
     pub(in crate::clickhouse) async fn one_shot(
         &self,
         endpoint: &Endpoint,
@@ -277,7 +276,7 @@ impl Connection {
         self.endpoints.iter().find(|endpoint| servers.get(endpoint.label()) == Some(server))
     }
 
-    /// B-2: an endpoint reaches one server, always the same, and no two endpoints the same one.
+    /// An endpoint reaches one server, always the same, and no two endpoints the same one (B-2).
     fn reached(&self, endpoint: &Endpoint, server: &ServerUuid) -> Result<(), ReadFailure> {
         let mut servers = self.servers.lock().unwrap_or_else(PoisonError::into_inner);
         if servers.get(endpoint.label()).is_some_and(|known| known != server) {

@@ -1,5 +1,5 @@
 //! Sends HTTP requests to one server with the `clickhouse` crate. Reads are bounded, and writes and DDL are one-shot calls, which
-//! are sent at most once. Rule C-4.
+//! are sent at most once (C-4).
 //!
 //! Every one-shot call has its own client and its own [`Wire`]: a new connection, no pool, no retry, no redirect. Reads may
 //! use the connection of an earlier read. The crate does the HTTP of both kinds of call; what it hides (whether a byte was written, how often it connected) is seen
@@ -126,8 +126,8 @@ pub(super) struct Headers(pub(super) Vec<(&'static str, String)>);
 pub struct OneShot {
     /// What came back.
     pub answer: Answer,
-    /// C-4: connections or requests, whichever is more; anything but 1 is a correctness failure. A call that did
-    /// not get as far as a connection counts as one.
+    /// Connections or requests, whichever is more; anything but 1 is a correctness failure. A call that did not get as far as a connection
+    /// counts as one (C-4).
     pub calls: u32,
 }
 
@@ -262,7 +262,7 @@ impl Transport {
         Ok(rows)
     }
 
-    /// C-4: one connection, one request, whole body, within `deadline`. After the return no byte leaves any more.
+    /// One connection, one request, whole body, within `deadline`. After the return no byte leaves any more (C-4).
     pub(super) async fn one_shot(
         &self,
         endpoint: &Endpoint,
@@ -271,7 +271,7 @@ impl Transport {
         deadline: Duration,
         gate: Option<Gate>,
     ) -> (OneShot, Option<ErrorResponse>) {
-        // B-2, C-3: the read that follows must show which server a new connection to this endpoint reaches.
+        // The read that follows must show which server a new connection to this endpoint reaches (B-2, C-3).
         if let Some(idle) = &self.idle {
             idle.close(endpoint.label());
         }

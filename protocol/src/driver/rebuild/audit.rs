@@ -1,4 +1,4 @@
-//! Y-8: whether the old table is still what the comparison has read, on every replica.
+//! Checks that the old table is still what the comparison has read, on every replica (Y-8).
 
 use super::compare::{Batch, Comparer, limit};
 use super::failure::refused;
@@ -140,7 +140,7 @@ fn swapped(names: &Names, old_table: &str) -> Names {
     Names { target: old_table.to_owned(), candidate: names.target.clone(), ..names.clone() }
 }
 
-/// Y-18: it gives `None` if a query fails, because the figure must not keep the rebuild from ending.
+/// It gives `None` if a query fails, because the figure must not keep the rebuild from ending (Y-18).
 async fn rows_left_behind(
     run: &Run<'_, impl Statements + Rows>,
     tables: &[(&Server, &Table)],

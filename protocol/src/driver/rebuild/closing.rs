@@ -1,4 +1,4 @@
-//! Y-17: closes the writers' workload before a pause, so that their inserts wait and are not refused.
+//! Closes the writers' workload before a pause, so that their inserts wait and are not refused (Y-17).
 
 use super::failure::done;
 use super::port::RebuildPorts;

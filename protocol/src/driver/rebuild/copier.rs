@@ -1,4 +1,4 @@
-//! Y-2, Y-3: the replica that copies the rows of its group, and the check that its tables are still the recorded ones.
+//! Finds the replica that copies the rows of each group, and checks that its tables are still the recorded ones (Y-2, Y-3).
 
 use super::pair::{Pair, sync_all};
 use super::port::{Statements, Tables};
@@ -29,7 +29,7 @@ pub(super) struct Copier<'a> {
     pub(super) tables: Both<&'a Table>,
     /// The parts that it has to copy. In a backfill, most of them belong to the sources of the views.
     pub(super) source: Parts,
-    /// Y-21: of the groups that share a candidate, only the first owns it. For the others, [`Self::parts`] shows an empty one.
+    /// Of the groups that share a candidate, only the first owns it. For the others, [`Self::parts`] shows an empty one (Y-21).
     pub(super) owns_candidate: bool,
 }
 
@@ -96,7 +96,7 @@ pub(super) async fn members(port: &impl Tables, names: &Names) -> Result<Invento
     inventory(&names.cluster, true, &port.catalog().members(&admission_ask(names)).await)
 }
 
-/// Y-21: gives each server's shard, and the rows that the snapshot shows of its target.
+/// Gives each server's shard, and the rows that the snapshot shows of its target (Y-21).
 pub(super) async fn copies(
     port: &impl Tables,
     names: &Names,

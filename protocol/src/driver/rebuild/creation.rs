@@ -1,4 +1,4 @@
-//! Y-16: creates the candidate of a rebuild whose spec names none, and drops it if the rebuild ends without a switch.
+//! Creates the candidate of a rebuild whose spec names none, and drops it if the rebuild ends without a switch (Y-16).
 
 use super::failure::{done, refused, result_of};
 use super::pair::{Pair, table_on};

@@ -1,4 +1,4 @@
-//! Y-1: all copiers must have the same contents in the dictionaries that `spec.columns` reads, for as long as rows are copied.
+//! Checks that all copiers have the same contents in the dictionaries that `spec.columns` reads, for as long as rows are copied (Y-1).
 
 use super::port::{ChecksumOf, Queries, Rows, Tables};
 use super::reader::Reader;

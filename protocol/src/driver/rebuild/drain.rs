@@ -1,4 +1,4 @@
-//! Y-4: waits for the writes that are under way. ClickHouse checks the pause only when one starts.
+//! Waits for the writes that are under way. ClickHouse checks the pause only when one starts (Y-4).
 
 use super::failure::done;
 use super::port::{Background, Statement, Statements, Tables, Writes};
@@ -39,7 +39,7 @@ pub(super) async fn drain(run: &Run<'_, impl Tables>, background: &Background) -
     Ok(())
 }
 
-/// Y-12: a result that is still queued at the switch would reach the new table, which has it already. The sources must be paused.
+/// A result that is still queued at the switch would reach the new table, which has it already. The sources must be paused (Y-12).
 pub(super) async fn deliver_results(run: &mut Run<'_, impl Statements>, survey: &Survey) -> Step<()> {
     let queues = Vec::from_iter(survey.flow.origin.routes().iter().filter_map(|it| it.through.as_ref()));
     if queues.is_empty() {
@@ -57,7 +57,7 @@ pub(super) async fn deliver_results(run: &mut Run<'_, impl Statements>, survey: 
 }
 
 /// Flushes the Distributed tables of a backfill's views, and all that lead to the target of a rebalance.
-/// Y-14: an insert that was queued before the shards changed would reach the wrong one after the switch.
+/// An insert that was queued before the shards changed would reach the wrong one after the switch (Y-14).
 pub(super) async fn send_queued_inserts(run: &mut Run<'_, impl Statements>, survey: &Survey) -> Step<()> {
     let is_due = |name: &TableName| {
         (survey.flow.destination.crosses_shards() && survey.holding.contains(name))

@@ -1,4 +1,4 @@
-//! Y-7: whether the publication of a rebuild has sent its EXCHANGE, and how the rebuild keeps it from doing so.
+//! Finds out whether the publication of a rebuild has sent its EXCHANGE, and keeps it from doing so once the pause ends (Y-7).
 
 use super::port::Statements;
 use super::run::Run;
@@ -53,7 +53,7 @@ pub(super) async fn read_fate(run: &Run<'_, impl Statements>) -> Step<(Fate, Opt
     Ok((ended.map_or(Fate::Unchanged, fate), None))
 }
 
-/// Y-7: the record no longer says `Sealed`, so only a publication that is `Prepared` already could still dispatch.
+/// The record no longer says `Sealed`, so only a publication that is `Prepared` already could still dispatch (Y-7).
 pub(super) async fn fence(run: &Run<'_, impl Statements>) -> Step<Fate> {
     let (fate, prepared) = read_fate(run).await?;
     if let Some(slot) = prepared {

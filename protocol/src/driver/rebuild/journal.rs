@@ -104,7 +104,7 @@ impl<'a, P: Statements> Journal<'a, P> {
         Order { server: server.clone(), query_id, statement, by_ms: 0 }
     }
 
-    /// C-12: the statements may leave for as long as a permit lives.
+    /// The statements may leave for as long as a permit lives (C-12).
     pub(super) async fn send(&self, orders: Vec<Order>) -> Step<Vec<LocalOutcome>> {
         let by_ms = self.written_ms.ok_or_else(cas::conflict)? + DISPATCH_PERMIT_MS_MAX;
         let outcomes =
@@ -112,8 +112,8 @@ impl<'a, P: Statements> Journal<'a, P> {
         if outcomes.contains(&LocalOutcome::OneShotViolation) { Err(Stop::Halt) } else { Ok(outcomes) }
     }
 
-    /// Y-4: the row that names the last rebuild that has paused tables, and that rebuild if it is another and still may.
-    /// Two rebuilds can share a feeding table, so one must not lift the other's pause.
+    /// The row that names the last rebuild that has paused tables, and that rebuild if it is another and still may. Two rebuilds can share
+    /// a feeding table, so one must not lift the other's pause (Y-4).
     pub(super) async fn turn(&self) -> Result<(Option<VersionedRow>, Option<Rebuild>), Finding> {
         let turn = self.read(&turn_key()).await?;
         let other = match turn.as_ref().map(|it| &it.row.payload).filter(|key| **key != self.key) {

@@ -1,4 +1,4 @@
-//! Y-6 to Y-8: ends a pause, audits the old table, and restores the settings. Each step follows from what the servers show.
+//! Ends a pause, audits the old table, and restores the settings. Each step follows from what the servers show (Y-6 to Y-8).
 
 use super::audit::audit;
 use super::compare::Comparer;
@@ -186,7 +186,7 @@ impl<P: RebuildPorts> Lifting<'_, '_, P> {
         result.map(|()| Progress::Waits("restoring the tables' settings"))
     }
 
-    /// Y-16: a DROP that the server refuses for good must not keep the rebuild from ending.
+    /// A DROP that the server refuses for good must not keep the rebuild from ending (Y-16).
     async fn drop_candidate(&mut self, snapshot: &TableSnapshot, was_saved: bool) -> Step<Progress> {
         let holders = creation::holders(&self.run.record, snapshot);
         if holders.is_empty() {

@@ -30,9 +30,10 @@
 //! - The *publication* is the ClusterPublication that the controller creates for the rebuild. It runs the checks and sends the
 //!   EXCHANGE, which is the *switch*. Its *fate* says how far that has come.
 //! - The *target* is the live table, and the *candidate* takes its place. `Both` holds something of each, as `old` and `new`.
-//! - The *variant* says where rows come from and go. A *backfill* computes them anew with the target's materialized views, apart from
-//!   the *kept* partitions, which it copies. A *rebalance* sends them to other shards. A *union* gives a replicated candidate the rows
-//!   of every replica's plain *copy* of the target.
+//! - The *flow* says where rows come from (its *origin*) and where they go (its *destination*). A *variant* is a flow that the spec can
+//!   ask for. A *backfill* computes the rows anew with the target's materialized views, apart from the *kept* partitions, which it
+//!   copies. A *rebalance* sends them to other shards. A *union* gives a replicated candidate the rows of every replica's plain *copy*
+//!   of the target.
 //! - A *source* is a table that the copy reads: the target, and in a backfill the table behind each view.
 //! - A *group* is the replicas that share their rows, usually a shard. Its first replica, the *copier*, copies for all of them.
 //!   Groups are *linked* if one can get the rows of another, as in a rebalance. In a union each copy is a group, and the first of a shard
@@ -139,7 +140,7 @@ pub enum Report {
     Taken(Box<Rebuild>),
     /// The rebuild has failed before it took the record.
     Refused(Finding),
-    /// C-4: a statement may have been sent twice, so the operator must stop.
+    /// A statement may have been sent twice, so the operator must stop (C-4).
     Halted,
 }
 
@@ -162,7 +163,7 @@ pub async fn pass(port: &impl RebuildPorts, request: &Request, memory: &mut Memo
     }
 }
 
-/// Y-21: the error of a rebuild whose record and spec disagree in `replicate`.
+/// The error of a rebuild whose record and spec disagree in `replicate` (Y-21).
 pub fn ignored_replicate() -> Finding {
     let message = "replicate: an operator or a CRD that does not know this field has ignored it; create the TableRebuild again";
     Rule::Y21.blocks(ErrorCode::SpecInvalid, message)

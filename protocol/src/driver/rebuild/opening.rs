@@ -1,4 +1,4 @@
-//! Y-17: on which servers the writers' workload may be opened again.
+//! Decides on which servers the writers' workload may be opened again (Y-17).
 
 use super::port::{Statements, Workloads};
 use super::run::Run;

@@ -66,7 +66,7 @@ impl<'a> Pair<'a> {
         (self.server, self.tables.new)
     }
 
-    /// Y-3: after the switch, an ATTACH would find no such part, and the rows would expire with the old table.
+    /// After the switch, an ATTACH would find no such part, and the rows would expire with the old table (Y-3).
     pub(super) fn detached_parts(&self) -> Option<Finding> {
         let id = self.tables.old.detached_partition.as_ref()?;
         let message = format!(
@@ -78,7 +78,7 @@ impl<'a> Pair<'a> {
         ))
     }
 
-    /// Y-3: the switch must not undo a setting or a comment that the target has got since the start.
+    /// The switch must not undo a setting or a comment that the target has got since the start (Y-3).
     pub(super) fn keeps_options(&self, record: &Rebuild) -> Result<(), Finding> {
         let Both { old, new } = self.tables;
         // The rebuild of a table that the target feeds pauses the target too, which hides its own value of that setting.
@@ -162,7 +162,7 @@ pub(super) async fn sync_all(
     sync(port, sources.chain(pairs.iter().map(Pair::candidate)).collect()).await
 }
 
-/// Y-13: a mistyped id would keep nothing, so the target must have each of these partitions.
+/// A mistyped id would keep nothing, so the target must have each of these partitions (Y-13).
 pub(super) fn check_kept(kept: &Partitions, pairs: &[Pair<'_>]) -> Result<(), Finding> {
     let unknown = kept.iter().find(|id| pairs.iter().all(|it| it.tables.old.parts.of(id).is_empty()));
     unknown.map_or(Ok(()), |id| {

@@ -1,4 +1,4 @@
-//! Y-4 to Y-6: pauses the writers, copies the remainder, and lets the publication dispatch.
+//! Pauses the writers, copies the remainder, and lets the publication dispatch (Y-4 to Y-6).
 
 use super::compare::Comparer;
 use super::copier::{Copier, uncommitted};

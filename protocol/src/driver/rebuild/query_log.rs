@@ -1,4 +1,4 @@
-//! Y-8, Y-9: what only the servers' query logs show. A busy server logs millions of rows an hour, so no read repeats an earlier one.
+//! Reads what only the servers' query logs show. A busy server logs millions of rows an hour, so no read repeats an earlier one (Y-8, Y-9).
 
 use super::failure::done;
 use super::port::{Logged, QueryLog, Tables};

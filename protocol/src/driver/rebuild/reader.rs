@@ -1,4 +1,4 @@
-//! Y-1, Y-12: the queries that the `rebuildUser` runs on one server.
+//! Runs the queries of the `rebuildUser` on one server, and explains their errors (Y-1, Y-12).
 
 use super::failure::{Failure, refused};
 use super::port::{Checksum, ChecksumOf, Comparison, Effort, Queries, Reading, Reply, Rows, Sought};
@@ -141,8 +141,8 @@ impl<P: Rows> Reader<'_, P> {
         if self.ask().finds(unsteady).await? { Err(NOT_DETERMINISTIC) } else { Ok(()) }
     }
 
-    /// Y-12: a view runs in the time zone of each insert, and a stored row does not show that zone. So the view must give this
-    /// chunk the same result in every zone of its writers.
+    /// A view runs in the time zone of each insert, and a stored row does not show that zone. So the view must give this chunk the same
+    /// result in every zone of its writers (Y-12).
     pub(super) async fn zone_objection(
         &self,
         chunk: &Chunk,

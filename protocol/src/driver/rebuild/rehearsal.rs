@@ -1,4 +1,4 @@
-//! Y-4: the steps of a pause, while inserts still run. What would be slow or fail in the pause does so here instead.
+//! Times the steps of a pause while inserts still run. What would be slow or fail in the pause does so here instead (Y-4).
 
 use super::compare::Comparer;
 use super::copier::Copier;

@@ -67,7 +67,7 @@ impl Request {
         self.flow.origin.runs_views() && !self.accepted.contains(&Risk::LostHistory)
     }
 
-    /// Y-11: whether the last rows may be copied without a scan of their keys.
+    /// Whether the last rows may be copied without a scan of their keys (Y-11).
     pub(super) fn skips_last_scans(&self) -> bool {
         self.accepted.contains(&Risk::UncheckedKeys)
     }

@@ -1,4 +1,4 @@
-//! Y-6, Y-7: which settings the tables may get back now, and in which order.
+//! Decides which settings the tables may get back now, and in which order (Y-6, Y-7).
 
 use super::fate::Fate;
 use super::settings::Change;

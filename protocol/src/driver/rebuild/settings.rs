@@ -1,4 +1,4 @@
-//! Y-2, Y-4, Y-7: sets the marks, and gives the tables and the writers' workload their own settings back.
+//! Sets the marks, and gives the tables and the writers' workload their own settings back (Y-2, Y-4, Y-7).
 
 use super::failure::done;
 use super::port::{Order, Statement, Statements};
@@ -68,7 +68,7 @@ pub(super) async fn alter(run: &mut Run<'_, impl Statements>, changes: Vec<Chang
     Ok(())
 }
 
-/// Y-17: gives the workload on each of these servers this rate.
+/// Gives the workload on each of these servers this rate (Y-17).
 pub(super) async fn set_rates(
     run: &mut Run<'_, impl Statements>,
     changes: Vec<(&Server, Workload, Rate)>,

@@ -53,7 +53,7 @@ pub(super) async fn first_record<P: RebuildPorts>(
     }
 }
 
-/// Y-16: creates the candidate, and then gives the record its tables, or else its ending.
+/// Creates the candidate, and then gives the record its tables, or else its ending (Y-16).
 pub(super) async fn with_own_candidate(
     run: &mut Run<'_, impl RebuildPorts>,
     creation: &Creation,

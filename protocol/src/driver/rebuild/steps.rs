@@ -243,7 +243,7 @@ impl Steps {
         Ok(())
     }
 
-    /// Y-8: the audit asks the query logs about all that the pause does not compare. What would fail it can still be repaired here.
+    /// The audit asks the query logs about all that the pause does not compare. What would fail it can still be repaired here (Y-8).
     async fn follow_the_log(&mut self, run: &mut Run<'_, impl RebuildPorts>, survey: &Survey) -> Step<()> {
         let Survey { method, snapshot, .. } = survey;
         if !method.needs_the_log() {
@@ -332,14 +332,14 @@ impl Steps {
     }
 }
 
-/// Y-17: a query that outlasts a pause would keep the closed workload from draining.
+/// A query that outlasts a pause would keep the closed workload from draining (Y-17).
 async fn wait_for_long_queries(run: &Run<'_, impl RebuildPorts>, survey: &Survey) -> Step<()> {
     let Some(workload) = &survey.workload else { return Ok(()) };
     let mut closing = Closing::new(run.port, workload, &survey.snapshot.servers);
     closing.outlast_running_queries(run.request.max_pause_ms).await.map(drop)
 }
 
-/// Y-9: a refreshable view does not repeat a refresh that the pause has refused.
+/// A refreshable view does not repeat a refresh that the pause has refused (Y-9).
 async fn wait_for_refreshes(run: &Run<'_, impl Tables>, survey: &Survey) -> Step<()> {
     if survey.refreshing.is_empty() {
         return Ok(());
@@ -369,7 +369,7 @@ fn wait_while_suspended<P>(run: &mut Run<'_, P>) -> Step<()> {
     if run.view.is_suspended { Err(Stop::Later(IDLE_MS, None)) } else { Ok(()) }
 }
 
-/// Y-13: a partition that is kept from now on loses its recomputed rows. For one that no longer is, every source is read again.
+/// A partition that is kept from now on loses its recomputed rows. For one that no longer is, every source is read again (Y-13).
 async fn follow_kept_partitions(run: &mut Run<'_, impl Statements + Rows>, method: &Method) -> Step<()> {
     let both = run.record.flow.origin.views().map(|it| &it.kept).zip(run.request.flow.origin.views());
     let Some((kept, wanted)) = both.filter(|(kept, wanted)| kept != wanted) else { return Ok(()) };

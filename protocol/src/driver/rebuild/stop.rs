@@ -24,7 +24,7 @@ pub(super) enum Stop {
     Wait(Finding),
     /// The rebuild cannot succeed.
     Fail(Finding),
-    /// C-4: a statement may have been sent twice, so the operator must stop.
+    /// A statement may have been sent twice, so the operator must stop (C-4).
     Halt,
 }
 

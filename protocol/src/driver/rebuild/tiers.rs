@@ -1,4 +1,4 @@
-//! Y-19: what both the survey and the copy need to know about where rows are stored.
+//! Tells the survey and the copy on which volumes rows are stored (Y-19).
 
 use super::pair::Pair;
 use super::port::{Queries, Rows};

@@ -3,7 +3,8 @@
 use super::column::Column;
 use crate::sql::parse::{Token, tokenize};
 use crate::sql::quoting::identifier;
-use crate::sql::walk::{called, name, split_list};
+use crate::sql::walk::{called, functions, name, split_list};
+use std::collections::BTreeSet;
 
 /// The IN operator and its function forms. Their right side may be the name of a table.
 const SET_TESTS: [&str; 8] =
@@ -81,6 +82,19 @@ pub(crate) fn reads_elsewhere(tokens: &[Token]) -> bool {
         }
         _ => false,
     }
+}
+
+/// Functions whose names begin like this are allowed in a view, although ClickHouse's query cache calls them not deterministic. They
+/// read only the row, a setting, or a table's present values.
+const STEADY_FUNCTIONS: [&str; 5] = ["arrayjoin", "dict", "joinget", "timezone", "region"];
+
+/// Gives the functions of an expression that a server has to confirm as deterministic.
+pub(crate) fn doubtful_functions(expression: &str) -> BTreeSet<String> {
+    functions(expression).into_iter().filter(|it| !is_steady(it)).collect()
+}
+
+pub(crate) fn is_steady(function: &str) -> bool {
+    STEADY_FUNCTIONS.iter().any(|start| function.to_lowercase().starts_with(start))
 }
 
 #[cfg(test)]

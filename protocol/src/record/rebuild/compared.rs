@@ -1,4 +1,4 @@
-//! Y-15: what the record keeps for the comparison, and of its result.
+//! Defines what the record keeps for the comparison, and of its result (Y-15).
 
 use crate::types::canonical::Digest;
 use serde::{Deserialize, Serialize};

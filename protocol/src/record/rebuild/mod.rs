@@ -45,7 +45,7 @@ pub struct Rebuild {
     /// The name of its ClusterPublication, in the owner's namespace.
     pub publication: String,
     pub stage: Stage,
-    /// Y-16: while this is set, the candidate may not exist yet, and the fields about the two tables are empty.
+    /// While this is set, the candidate may not exist yet, and the fields about the two tables are empty (Y-16).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) creation: Option<Creation>,
     /// The rebuild creates its candidate, and so drops it if it ends without a switch.
@@ -69,16 +69,16 @@ pub struct Rebuild {
     pub(crate) setbacks: Setbacks,
     #[serde(default, skip_serializing_if = "is_zero")]
     pub(crate) unscanned: Unscanned,
-    /// Y-18: the spec has `where`. Its text may have row values, so only the object has that.
+    /// The spec has `where`. Its text may have row values, so only the object has that (Y-18).
     #[serde(default, skip_serializing_if = "is_zero")]
     pub is_filtered: bool,
     /// The rows of the old table that do not match it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rows_left_behind: Option<u64>,
-    /// Y-21: the spec has `replicate`. The origin is `Copies` only if a shard has several copies.
+    /// The spec has `replicate`. The origin is `Copies` only if a shard has several copies (Y-21).
     #[serde(default, skip_serializing_if = "is_zero")]
     pub replicates: bool,
-    /// Y-1: a hash of the dictionaries with which all rows were copied.
+    /// A hash of the dictionaries with which all rows were copied (Y-1).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) dictionaries: Option<u64>,
     /// By the servers' clocks.
@@ -94,7 +94,7 @@ pub struct Rebuild {
     /// The same of the Kafka tables that feed it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) consumers: Vec<(String, String)>,
-    /// Y-17: the workload that the last pause has closed, or was about to.
+    /// The workload that the last pause has closed, or was about to (Y-17).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) held: Option<Held>,
     /// When the present pause began, by the wall clock.
@@ -107,7 +107,7 @@ pub struct Rebuild {
     /// After a failed audit: a server of each shard whose old table has late rows, and their first block in each partition.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub late_blocks: BTreeMap<String, Ends>,
-    /// Y-15: the tables were equal at the end of the last pause.
+    /// The tables were equal at the end of the last pause (Y-15).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub comparison: Option<Compared>,
     /// No change before this time has gone unnoticed, by the servers' clocks. The query logs are read from here on.
@@ -166,7 +166,7 @@ pub(crate) struct Rate {
     pub(crate) burst: String,
 }
 
-/// Y-3: the corrections since the copy last got further than ever before, or waited for a person.
+/// The corrections since the copy last got further than ever before, or waited for a person (Y-3).
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct Setbacks {
@@ -184,7 +184,7 @@ impl Setbacks {
     }
 }
 
-/// Y-11: why the candidate has rows whose keys no scan has checked.
+/// Why the candidate has rows whose keys no scan has checked (Y-11).
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct Unscanned {
@@ -236,7 +236,7 @@ pub enum Ending {
         message: String,
     },
     Cancelled,
-    /// Y-16: the target has the definition already.
+    /// The target has the definition already (Y-16).
     Unchanged,
 }
 
@@ -382,19 +382,19 @@ impl Rebuild {
         all
     }
 
-    /// Y-14: for at most this long, some servers had switched and others had not.
+    /// For at most this long, some servers had switched and others had not (Y-14).
     pub fn mixed_reads_ms(&self) -> Option<u64> {
         let sharding = self.flow.destination.sharding()?;
         Some(sharding.switched_ms?.saturating_sub(sharding.unswitched_ms))
     }
 
-    /// Y-5: what checks and approval are bound to. Rows that are copied after the proof do not change it.
+    /// What checks and approval are bound to. Rows that are copied after the proof do not change it (Y-5).
     pub(crate) fn binding(&self) -> Digest {
         let start = Canonical::new("rebuild/v1").text(&self.owner.uid).number(self.corrections);
         start.bytes(self.definitions.old.bytes()).bytes(self.definitions.new.bytes()).digest()
     }
 
-    /// Y-6: whether the publication may dispatch. Releases up to 0.1.3 have sealed tables without comparing them.
+    /// Whether the publication may dispatch. Releases up to 0.1.3 have sealed tables without comparing them (Y-6).
     pub(crate) fn is_sealed(&self) -> bool {
         self.stage == Stage::Sealed && self.comparison.is_some()
     }

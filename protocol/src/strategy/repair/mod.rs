@@ -25,18 +25,18 @@ use crate::types::rule::Rule;
 /// A fence, and a guard before each attempt.
 const STEPS_PER_ORDER: usize = 1 + 2 * REPAIR_ATTEMPTS_MAX;
 
-/// whether the record's only statement is the swap of a whole table, and the operation has not ended.
+/// Whether the record's only statement is the swap of a whole table, and the operation has not ended.
 pub(crate) fn applies(record: &Record) -> bool {
     let swaps = matches!(&record.payload.dispatches[..], [only] if only.action == Action::Publish);
     swaps && !record.is_partial() && (record.phase.is_dispatched() || record.phase == Phase::Committed)
 }
 
-/// S-4: whether the record has its set's decision to revert.
+/// Whether the record has its set's decision to revert (S-4).
 pub(crate) fn is_ordered_by_set(record: &FullRecord) -> bool {
     record.extension.repair.as_ref().is_some_and(|repair| repair.ordered_by == Orderer::Set)
 }
 
-/// the record that stores a direction. The steps of an earlier order stay, because their statements may still arrive.
+/// The record that stores a direction. The steps of an earlier order stay, because their statements may still arrive.
 ///
 /// # Errors
 /// Why the operation cannot be repaired, whatever its tables are.
@@ -73,7 +73,7 @@ pub(crate) fn order(
     };
     let mut next = record.clone();
     next.extension.repair = Some(Box::new(repair));
-    // O-1: an operator that cannot read the repair must not go on with the operation.
+    // An operator that cannot read the repair must not go on with the operation (O-1).
     next.payload.schema = SCHEMA_VERSION;
     next.payload.updated_ms = now.wall_ms;
     let bytes = next.worst_case_bytes() + STEPS_PER_ORDER * step_bytes_max(record);
@@ -84,7 +84,7 @@ pub(crate) fn order(
     Ok(next)
 }
 
-/// D-6: what a repair's next write starts from. It keeps what the DDL queue shows, so that no name is fenced needlessly.
+/// What a repair's next write starts from. It keeps what the DDL queue shows, so that no name is fenced needlessly (D-6).
 pub(crate) fn successor(record: &FullRecord, evidence: &Evidence, now: Now) -> FullRecord {
     let mut next = record.changed_to(absorb(record, evidence));
     next.payload.updated_ms = now.wall_ms;

@@ -1,4 +1,4 @@
-//! Y-2: selects rows by their block numbers. Conditions on a part's name let the server skip the other parts.
+//! Selects rows by their block numbers. Conditions on a part's name let the server skip the other parts (Y-2).
 
 use crate::clickhouse::sql::{literal, literals, table};
 use publication_protocol::observation::parts::Ends;
@@ -21,7 +21,7 @@ pub(super) fn place() -> String {
     format!("(bitShiftLeft(toUInt128({FIRST_BLOCK}), 48) + _part_offset)")
 }
 
-/// Y-8: the query that people run for the rows from these blocks on.
+/// The query that people run for the rows from these blocks on (Y-8).
 pub(crate) fn late_rows(old: &TableName, first_blocks: &Ends) -> String {
     let each = first_blocks
         .iter()

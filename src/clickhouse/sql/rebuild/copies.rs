@@ -1,4 +1,4 @@
-//! Y-21: the SQL with which a union reads the plain copies on all replicas, and the servers' configuration.
+//! Builds the SQL that samples the plain copies on all replicas, and that reads the servers' configuration (Y-21).
 
 use super::blocks::{KEEPS_OFFSETS, WITH_DELETED_ROWS};
 use super::hashes::{key_values, of_columns};

@@ -1,4 +1,4 @@
-//! Y-3, Y-15: the SQL for the rows that a TTL deletes.
+//! Builds the SQL for the rows that a TTL deletes (Y-3, Y-15).
 
 use super::filter::is_copied;
 use crate::clickhouse::sql::{Sql, table};

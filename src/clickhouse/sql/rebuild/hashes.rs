@@ -1,4 +1,4 @@
-//! Y-5, Y-15: the hash of a row, which is the same in both tables.
+//! Builds the hash of a row, which is the same in both tables (Y-5, Y-15).
 
 use crate::clickhouse::sql::{hashable, identifier, literal};
 use crate::clickhouse::value_types::inner_types;

@@ -1,4 +1,4 @@
-//! Y-13: the SQL that finds the partitions in which a backfill would lose history.
+//! Builds the SQL that finds the partitions in which a backfill would lose history (Y-13).
 
 use super::blocks::{LAST_BLOCK, bounds, end_of_partition, partitions};
 use super::expiry::has_expired;

@@ -1,4 +1,4 @@
-//! Y-11: the SQL of the scans. Each groups rows by a key, and within that into *variants*, and looks for one group with a fault.
+//! Builds the SQL of the scans. Each groups rows by a key, and within that into *variants*, and looks for one group with a fault (Y-11).
 
 use super::blocks::{
     FIRST_BLOCK, LAST_BLOCK, WITH_DELETED_ROWS, end_of_partition, partitions, place, within,
@@ -22,7 +22,7 @@ pub(super) fn scan(method: &Method, scan: &Scan, ranges: &Ranges, ends: &ByShard
     format!("SELECT {FOUND} FROM {faults} LIMIT 1{settings}")
 }
 
-/// Y-14: the same scan over all rows. It gives each key with the shards, or the values, that disagree.
+/// The same scan over all rows. It gives each key with the shards, or the values, that disagree (Y-14).
 pub(in crate::clickhouse) fn listing(method: &Method, scan: &Scan) -> Option<String> {
     method.pools_rows().then(|| {
         let (faults, settings) = faults(method, scan, &Ranges::new(), &ByShard::new(), &Keys::all(), "1");

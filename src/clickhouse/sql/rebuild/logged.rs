@@ -1,4 +1,4 @@
-//! Y-8, Y-9, Y-12: what a rebuild reads of `system.query_log`.
+//! Builds the SQL with which a rebuild reads `system.query_log` (Y-8, Y-9, Y-12).
 
 use super::pieces::{among, policies};
 use crate::clickhouse::sql::activity::{HEAD, called};
@@ -10,8 +10,8 @@ use publication_protocol::types::server_error::{
     TOO_MANY_SIMULTANEOUS_QUERIES,
 };
 
-/// Y-12: a logged statement that changes one of those policies, or takes a role away while they exist. A role that applies
-/// only for a while, or is missing for a while, needs such a statement.
+/// A logged statement that changes one of those policies, or takes a role away while they exist. A role that applies only for a while, or
+/// is missing for a while, needs such a statement (Y-12).
 pub(in crate::clickhouse) fn changes_of_policies(all: &[TableName], since_ms: u64) -> Inner {
     const OF_A_POLICY: &str = r"(?i)^\s*(CREATE|ALTER|DROP)\s*(ROW\s*)?POLICY";
     const OF_A_ROLE: &str = r"(?i)^\s*(REVOKE|DROP\s*ROLE|SET\s*DEFAULT|ALTER\s*USER)|^\s*(GRANT|CREATE\s*(ROLE|USER)).*\bREPLACE\b";
@@ -65,7 +65,7 @@ fn since(ms: u64) -> String {
     )
 }
 
-/// Y-8. A statement that has failed counts too, because it may only have timed out. The candidate's name begins with the target's.
+/// A statement that has failed counts too, because it may only have timed out. The candidate's name begins with the target's (Y-8).
 pub(in crate::clickhouse) fn hidden_changes(target: &str, since_ms: u64) -> Inner {
     const VERBS: &str = r"(?i)\b((?:DROP|DETACH|ATTACH)\s*PART(?:ITION)?|TO\s*TABLE|KILL\s*MUTATION|^\s*TRUNCATE|^\s*RESTORE|DEDUPLICATE|^\s*(?:CREATE|ALTER)\s*(?:ROW\s*)?POLICY|RESET SETTING enable_block_number_column)\b";
     Inner(format!(
@@ -81,7 +81,8 @@ pub(in crate::clickhouse) fn hidden_changes(target: &str, since_ms: u64) -> Inne
     ))
 }
 
-/// Y-21: the users of the logged reads that name this table and `clusterAllReplicas`, apart from the operator's and those of system tables.
+/// The users of the logged reads that name this table and `clusterAllReplicas`, apart from the operator's and those of system tables
+/// (Y-21).
 pub(in crate::clickhouse) fn readers_of_all_replicas(target: &str, since_ms: u64) -> Inner {
     Inner(format!(
         "SELECT who FROM (SELECT DISTINCT toValidUTF8(user) AS who FROM system.query_log WHERE {} AND is_initial_query AND query_kind = 'Select' \
@@ -91,8 +92,8 @@ pub(in crate::clickhouse) fn readers_of_all_replicas(target: &str, since_ms: u64
     ))
 }
 
-/// Y-9: the inserts of this time whose text has one of these names, without their values. The flush of an asynchronous insert
-/// has no user, although newer servers log one.
+/// The inserts of this time whose text has one of these names, without their values. The flush of an asynchronous insert has no user,
+/// although newer servers log one (Y-9).
 pub(in crate::clickhouse) fn writers(
     tables: &[TableName],
     from_seconds: u64,
@@ -139,7 +140,7 @@ pub(in crate::clickhouse) fn writers(
     ))
 }
 
-/// Y-9. A client that waits for an asynchronous insert has its own row beside that of the flush.
+/// A client that waits for an asynchronous insert has its own row beside that of the flush (Y-9).
 pub(in crate::clickhouse) fn refused_inserts(since_ms: u64, workload: Option<&str>) -> Inner {
     let after_waiting = workload.map(|name| {
         format!(

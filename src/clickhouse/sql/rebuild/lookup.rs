@@ -1,4 +1,4 @@
-//! Y-11: the SQL that searches each table for new rows by its own sorting key.
+//! Builds the SQL that searches each table for new rows by its own sorting key (Y-11).
 
 use super::blocks::{FIRST_BLOCK, LAST_BLOCK, end_of_partition, partitions};
 use super::keys::{copied_rows, faults, faulty, select, wraps};

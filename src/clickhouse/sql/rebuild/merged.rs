@@ -1,4 +1,4 @@
-//! Y-15: the SQL that merges some partitions of both tables, and compares the results.
+//! Builds the SQL that merges some partitions of both tables, and compares the results (Y-15).
 //!
 //! Each table gives one row for each identity, with a hash of its values. The hashes of the target are added, and those of the
 //! candidate subtracted.

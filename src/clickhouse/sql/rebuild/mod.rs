@@ -102,7 +102,7 @@ pub(in crate::clickhouse) fn snapshot(ask: &SnapshotRequest) -> Vec<Inner> {
     reads.into_iter().map(Inner).collect()
 }
 
-/// Y-12: a part stays listed for some minutes after a merge has replaced it.
+/// A part stays listed for some minutes after a merge has replaced it (Y-12).
 pub(in crate::clickhouse) fn parts(table: &TableName, names: &[&str]) -> Inner {
     Inner(format!(
         "SELECT {PART} FROM system.parts WHERE {} AND name IN ({})",
@@ -111,7 +111,7 @@ pub(in crate::clickhouse) fn parts(table: &TableName, names: &[&str]) -> Inner {
     ))
 }
 
-/// Y-1: those of these columns that some part does not store. A patch has only the columns that it changes.
+/// Those of these columns that some part does not store. A patch has only the columns that it changes (Y-1).
 pub(in crate::clickhouse) fn unstored_columns(table: &TableName, columns: &[&str]) -> Inner {
     let columns = literals(columns.iter().copied());
     Inner(format!(
@@ -122,7 +122,7 @@ pub(in crate::clickhouse) fn unstored_columns(table: &TableName, columns: &[&str
     ))
 }
 
-/// Y-9: the fields of a `Refresh`.
+/// The fields of a `Refresh` (Y-9).
 pub(in crate::clickhouse) fn refreshes(views: &[TableName]) -> Inner {
     Inner(format!(
         "SELECT database, view, toString(status), toUInt64(greatest(ifNull(next_refresh_time - now(), 0), 0)) FROM system.view_refreshes WHERE {}",
@@ -142,7 +142,6 @@ pub(in crate::clickhouse) fn counted_patch_rows(table: &TableName) -> Inner {
     ))
 }
 
-/// Y-3.
 pub(in crate::clickhouse) fn finished_mutations(name: &TableName) -> Inner {
     // A command that is not text cannot be repeated.
     Inner(format!(
@@ -171,7 +170,7 @@ pub(in crate::clickhouse) fn describe(all: &[TableName], settings: &[&str]) -> [
     .map(Inner)
 }
 
-/// Y-2: the limits in the profile of the user that runs it. A row has a setting, its maximum and its value.
+/// The limits in the profile of the user that runs it. A row has a setting, its maximum and its value (Y-2).
 pub(in crate::clickhouse) fn allowance() -> Sql {
     Sql("SELECT if(readonly AND name != 'max_memory_usage', 'fixed', name) AS __name, toUInt64OrZero(ifNull(max, '')) AS __max, \
          toUInt64OrZero(extract(if(name = 'max_memory_usage', value, default), '[0-9]+')) AS __value FROM system.settings \
@@ -179,7 +178,7 @@ pub(in crate::clickhouse) fn allowance() -> Sql {
         .to_owned())
 }
 
-/// Y-1: the fields of a `Dictionary`. Its times have whole seconds, so one that was loaded just now counts as loaded again.
+/// The fields of a `Dictionary`. Its times have whole seconds, so one that was loaded just now counts as loaded again (Y-1).
 pub(in crate::clickhouse) fn dictionary(name: &TableName) -> Inner {
     Inner(format!(
         "SELECT type, cityHash64(toString(uuid), last_successful_update_time, if(last_successful_update_time + 2 > now(), rand64(), 0)) \
@@ -209,7 +208,7 @@ pub(in crate::clickhouse) fn paused_tables() -> Inner {
     ))
 }
 
-/// Y-4: each read gives texts that stay the same while a write lasts.
+/// Each read gives texts that stay the same while a write lasts (Y-4).
 ///
 /// A Kafka cycle takes its consumers only after it has passed the pause, so besides each used consumer the table counts too, until
 /// one of its cycles has returned a consumer or has failed.
@@ -246,17 +245,14 @@ pub(in crate::clickhouse) fn start_merge(name: &TableName) -> Sql {
     Sql(format!("OPTIMIZE TABLE {}", table(name)))
 }
 
-/// Y-12.
 pub(in crate::clickhouse) fn output(query: &str) -> Sql {
     Sql(format!("DESCRIBE ({query})"))
 }
 
-/// Y-14.
 pub(in crate::clickhouse) fn flush(distributed: &TableName) -> Sql {
     Sql(format!("SYSTEM FLUSH DISTRIBUTED {}", table(distributed)))
 }
 
-/// Y-16.
 pub(in crate::clickhouse) fn create(new: &NewTable) -> Sql {
     let uuid = new.uuid.as_ref().map(|uuid| format!(" UUID {}", literal(uuid))).unwrap_or_default();
     Sql(format!("CREATE TABLE IF NOT EXISTS {}{uuid} {}", table(&new.name), new.definition))
@@ -266,8 +262,8 @@ pub(in crate::clickhouse) fn drop_candidate(name: &TableName) -> Sql {
     Sql(format!("DROP TABLE IF EXISTS {} SETTINGS max_table_size_to_drop = 0", table(name)))
 }
 
-/// Y-2: an insert holds an ephemeral node for its block until it commits. This gives the lowest block of each partition, and
-/// a node that is not understood holds back its whole partition.
+/// An insert holds an ephemeral node for its block until it commits. This gives the lowest block of each partition, and a node that is not
+/// understood holds back its whole partition (Y-2).
 pub(in crate::clickhouse) fn uncommitted(keeper_path: &str) -> Inner {
     let blocks = literal(&format!("{}/block_numbers", keeper_path.trim_end_matches('/')));
     Inner(format!(

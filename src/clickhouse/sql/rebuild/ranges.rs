@@ -1,4 +1,4 @@
-//! Y-11, Y-15: the SQL that samples the sorting key, and selects a range of it.
+//! Builds the SQL that samples the sorting key, and selects a range of it (Y-11, Y-15).
 
 use super::shards::everywhere;
 use crate::clickhouse::sql::{Sql, literal, literals};

@@ -1,4 +1,4 @@
-//! Y-13, Y-14: the SQL with which one query reads the rows of all shards.
+//! Builds the SQL with which one query reads the rows of all shards (Y-13, Y-14).
 
 use super::blocks::end_of_partition;
 use super::hashes::{new_hash, sharding_key};

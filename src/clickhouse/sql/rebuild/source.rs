@@ -51,7 +51,8 @@ pub(super) fn rows_of(method: &Method, chunk: &Chunk) -> String {
     method.feed().map(|feed| through(feed, &rows)).unwrap_or(rows)
 }
 
-/// Y-11: the same for the new rows of a scan. Those of a rebalance or a union may begin within a part, so it takes the keys of that whole part.
+/// The same for the new rows of a scan. Those of a rebalance or a union may begin within a part, so it takes the keys of that whole part
+/// (Y-11).
 pub(super) fn unscanned_rows(method: &Method, ranges: &Ranges) -> String {
     if method.pools_rows() && method.unit == Unit::Part {
         return format!(

@@ -1,4 +1,4 @@
-//! Y-19: the SQL that reads disks and volumes, and that shows which partitions and rows the candidate will have.
+//! Builds the SQL that reads disks and volumes, and that shows which partitions and rows the candidate will have (Y-19).
 
 use super::blocks::{KEEPS_OFFSETS, WITH_DELETED_ROWS};
 use super::expiry::has_expired;

@@ -1,4 +1,4 @@
-//! Y-15: the SQL that adds up the rows of whole parts, and what both queries of the comparison have in common.
+//! Builds the SQL that adds up the rows of whole parts, and what both queries of the comparison have in common (Y-15).
 
 use super::blocks::{WITH_DELETED_ROWS, has_offsets};
 use super::expiry::applies;

@@ -1,5 +1,5 @@
 //! Compares the contents of the two tables of a rebuild. The checksums of the copy show only that the selected rows have arrived.
-//! This comparison shows that no row was missed, and that none has changed since. Rule Y-15.
+//! This comparison shows that no row was missed, and that none has changed since (Y-15).
 //!
 //! | tables | how they are compared | where |
 //! |---|---|---|

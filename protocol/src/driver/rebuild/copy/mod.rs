@@ -1,5 +1,5 @@
 //! Copies the rows into the candidate (the new table) in rounds, with one INSERT for each shard at a time. Start reading at
-//! [`CopyState::round`], which lists the steps of a round. Rules Y-2, Y-3, Y-5 and Y-11.
+//! [`CopyState::round`], which lists the steps of a round (Y-2, Y-3, Y-5, Y-11).
 
 mod choice;
 mod cleanup;

@@ -1,5 +1,5 @@
 //! Decides which work the copy can skip for a large chunk of rows: sorting it, verifying its checksums, and reading it a second
-//! time for the final comparison. Rules Y-2, Y-5 and Y-15.
+//! time for the final comparison (Y-2, Y-5, Y-15).
 
 use crate::driver::rebuild::port::HourlySum;
 use crate::observation::parts::Parts;

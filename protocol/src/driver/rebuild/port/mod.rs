@@ -62,41 +62,41 @@ pub trait Tables: Process {
         self.catalog().snapshot(ask)
     }
     fn describe(&self, names: &Names, others: &[TableName]) -> impl Reply<Description>;
-    /// Y-19: the disks of every server.
+    /// The disks of every server (Y-19).
     fn storage(&self, names: &Names) -> impl Reply<BTreeMap<ServerUuid, Storage>>;
-    /// Y-1: the state of a dictionary, if the server has it.
+    /// The state of a dictionary, if the server has it (Y-1).
     fn dictionary(&self, server: &ServerUuid, name: &TableName) -> impl Reply<Option<Dictionary>>;
     /// Whether every server knows this setting of MergeTree tables.
     fn has_table_setting(&self, name: &str) -> impl Future<Output = bool> + Send;
-    /// Y-21: each server's place in its clusters, its macros, and its deduplication of plain tables.
+    /// Each server's place in its clusters, its macros, and its deduplication of plain tables (Y-21).
     fn configurations(&self) -> impl Reply<BTreeMap<ServerUuid, Configuration>>;
-    /// Y-12: one of these tables of which a row policy now hides rows from the `rebuildUser`, on any server.
+    /// One of these tables of which a row policy now hides rows from the `rebuildUser`, on any server (Y-12).
     fn filtered(&self, tables: &[TableName]) -> impl Reply<Option<TableName>>;
-    /// Y-12: the parts with these names, also those that a merge has replaced lately.
+    /// The parts with these names, also those that a merge has replaced lately (Y-12).
     fn parts(&self, server: &ServerUuid, table: &TableName, names: &[&str]) -> impl Reply<Vec<Part>>;
-    /// Y-2: how many parts each partition will lose through the merges that are running.
+    /// How many parts each partition will lose through the merges that are running (Y-2).
     fn merging_parts(&self, server: &ServerUuid, table: &TableName) -> impl Reply<BTreeMap<String, usize>>;
-    /// Y-1: those of these columns that some part of the table does not store.
+    /// Those of these columns that some part of the table does not store (Y-1).
     fn unstored_columns(
         &self,
         server: &ServerUuid,
         table: &TableName,
         columns: &[&str],
     ) -> impl Reply<Vec<String>>;
-    /// Y-3: the mutations of a table that have finished on this server.
+    /// The mutations of a table that have finished on this server (Y-3).
     fn finished_mutations(&self, server: &ServerUuid, table: &TableName) -> impl Reply<Vec<Mutation>>;
-    /// Y-2: the lowest uncommitted block of each partition below these Keeper paths.
+    /// The lowest uncommitted block of each partition below these Keeper paths (Y-2).
     fn uncommitted(&self, paths: &[(ServerUuid, String)]) -> impl Reply<Vec<Ends>>;
-    /// Y-13: what one server still shows of the past of a view, of its source and of the target.
+    /// What one server still shows of the past of a view, of its source and of the target (Y-13).
     fn past(&self, server: &ServerUuid, view: &TableName, source: &Table, target: &Table)
     -> impl Reply<Past>;
-    /// Y-6: the tables that have the mark of a pause, in every database of every server.
+    /// The tables that have the mark of a pause, in every database of every server (Y-6).
     fn paused_tables(&self) -> impl Reply<BTreeSet<TableName>>;
-    /// Y-4: whether the DDL queue has an unfinished entry.
+    /// Whether the DDL queue has an unfinished entry (Y-4).
     fn has_backlog(&self) -> impl Reply<bool>;
-    /// Y-9: the state of these refreshable views on every server that has them.
+    /// The state of these refreshable views on every server that has them (Y-9).
     fn refreshes(&self, views: &[TableName]) -> impl Reply<Vec<Refresh>>;
-    /// Y-4: the writes of this kind that are running on any server.
+    /// The writes of this kind that are running on any server (Y-4).
     fn background_writes(&self, of: &Background) -> impl Reply<Writes>;
 }
 
@@ -106,24 +106,24 @@ pub trait QueryLog: Process {
     fn flush_logs(&self) -> impl Future<Output = Vec<(String, LocalOutcome)>> + Send;
     /// Whether every server has a query log that is not filtered, and has a row from this time on.
     fn logs_queries(&self, since_ms: u64) -> impl Reply<bool>;
-    /// Y-9: the inserts of this time that name one of the tables, each kind with the times of its first and its last.
-    /// Y-17: also those into other tables that a wait in their workload would lose.
+    /// The inserts of this time that name one of the tables, each kind with the times of its first and its last (Y-9).
+    /// Also those into other tables that a wait in their workload would lose (Y-17).
     fn writers(
         &self,
         tables: &[TableName],
         from_seconds: u64,
         until_seconds: Option<u64>,
     ) -> impl Reply<Vec<(Writer, Seen)>>;
-    /// Y-9: the logged inserts since this time that a pause, a switch or the wait in this workload has refused, each kind with its number.
+    /// The logged inserts since this time that a pause, a switch or the wait in this workload has refused, each kind with its number (Y-9).
     fn refused_inserts(&self, since_ms: u64, workload: Option<&str>) -> impl Reply<Vec<(RunningQuery, u64)>>;
-    /// Y-8: the logged statements since this time that kill a mutation, or that mention the target and move parts, remove or hide
-    /// rows, or end its numbering.
+    /// The logged statements since this time that kill a mutation, or that mention the target and move parts, remove or hide rows, or end
+    /// its numbering (Y-8).
     fn hidden_changes(&self, names: &Names, since_ms: u64) -> impl Reply<Vec<Logged>>;
-    /// Y-12: whether a statement that was logged since this time may have changed which row policies apply to these tables.
+    /// Whether a statement that was logged since this time may have changed which row policies apply to these tables (Y-12).
     fn policies_changed(&self, tables: &[TableName], since_ms: u64) -> impl Reply<bool>;
-    /// Y-13: when the query log shows the creation of a table, or 0.
+    /// When the query log shows the creation of a table, or 0 (Y-13).
     fn logged_creation(&self, server: &ServerUuid, table: &TableName) -> impl Reply<u64>;
-    /// Y-21: the users whose logged queries since this time have `clusterAllReplicas` and the target's name.
+    /// The users whose logged queries since this time have `clusterAllReplicas` and the target's name (Y-21).
     fn readers_of_all_replicas(&self, names: &Names, since_ms: u64) -> impl Reply<BTreeSet<String>>;
 }
 
@@ -131,27 +131,27 @@ pub trait QueryLog: Process {
 pub trait Rows: Process {
     fn queries<'a>(&'a self, method: &'a Method, server: &'a ServerUuid, effort: Effort)
     -> impl Queries + 'a;
-    /// Y-12: the columns of a query's result, as the `rebuildUser`.
+    /// The columns of a query's result, as the `rebuildUser` (Y-12).
     fn output(&self, server: &ServerUuid, query: &str) -> impl Reply<Vec<Column>, QueryError>;
-    /// Y-16: what the last error of the `rebuildUser` has pointed to.
+    /// What the last error of the `rebuildUser` has pointed to (Y-16).
     fn clue(&self) -> Option<Clue>;
-    /// Y-14: the query that people run for the keys that a scan across shards finds.
+    /// The query that people run for the keys that a scan across shards finds (Y-14).
     fn listing(&self, method: &Method, scan: &Scan) -> Option<String>;
 }
 
 /// The workloads in which inserts wait during the switch (Y-17).
 pub trait Workloads: Process {
-    /// Y-17: the workloads of every server, and what the operator may do with them.
+    /// The workloads of every server, and what the operator may do with them (Y-17).
     fn schedulers(&self) -> impl Reply<Vec<Scheduler>>;
-    /// Y-17: the state of one workload, and its running queries.
+    /// The state of one workload, and its running queries (Y-17).
     fn traffic(&self, server: &ServerUuid, workload: &str) -> impl Reply<Traffic>;
-    /// Y-17: runs a query without any effect in this workload. It may wait until the workload is opened.
+    /// Runs a query without any effect in this workload. It may wait until the workload is opened (Y-17).
     fn enter_workload(
         &self,
         server: &ServerUuid,
         workload: &str,
     ) -> impl Future<Output = LocalOutcome> + Send;
-    /// Y-17: stores the asynchronous inserts that the server has queued.
+    /// Stores the asynchronous inserts that the server has queued (Y-17).
     fn flush_inserts(&self, server: &ServerUuid) -> impl Future<Output = LocalOutcome> + Send;
 }
 

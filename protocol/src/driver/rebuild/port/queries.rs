@@ -192,7 +192,7 @@ pub struct Successor {
     pub is_mixed: bool,
 }
 
-/// Y-15: a query of the comparison. Its answer also says how many stored rows it has seen of each part.
+/// A query of the comparison. Its answer also says how many stored rows it has seen of each part (Y-15).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Comparison {
     /// The sums of these parts, or of a slice of one, by partition of the target and by hour of expiry.

@@ -44,21 +44,21 @@ pub enum Statement {
         change: Change,
         until_seconds: u64,
     },
-    /// Y-19: it acts on one replica.
+    /// It acts on one replica (Y-19).
     Move {
         table: TableName,
         partition: String,
         volume: String,
     },
-    /// Y-2: has a replicated table choose a merge now. On 24.8 it does so even while merges are held.
+    /// Has a replicated table choose a merge now. On 24.8 it does so even while merges are held (Y-2).
     Merge(TableName),
     /// Sends what this Distributed table has queued.
     Flush(TableName),
-    /// Y-17: replaces a workload. The text is what follows `CREATE WORKLOAD`.
+    /// Replaces a workload. The text is what follows `CREATE WORKLOAD` (Y-17).
     Workload(String),
     /// Stops the statement with this query id.
     Kill(String),
-    /// Y-16: does nothing if the table exists.
+    /// Does nothing if the table exists (Y-16).
     Create(NewTable),
     Drop(TableName),
 }

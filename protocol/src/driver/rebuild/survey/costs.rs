@@ -1,4 +1,4 @@
-//! Y-3: warns of what a table's users do that could keep the rebuild from catching up.
+//! Warns of what a table's users do that could keep the rebuild from catching up (Y-3).
 
 use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::{Rows, Tables};
@@ -74,7 +74,7 @@ pub(super) async fn warnings(
     Ok(warnings)
 }
 
-/// Y-11: says if the scan of the last rows is skipped, or may be too slow for the pause.
+/// Says if the scan of the last rows is skipped, or may be too slow for the pause (Y-11).
 fn of_scans(request: &Request, method: &Method, target: &Parts) -> Option<&'static str> {
     if !method.can_skip_scans() {
         return None;

@@ -1,4 +1,4 @@
-//! Y-9, Y-16: what a survey tells the author about the new definition, and about its effects that are easy to overlook.
+//! Tells the author about the new definition, and about its effects that are easy to overlook (Y-9, Y-16).
 
 use super::scene::Scene;
 use crate::admission::preflight::columns::uuids_as_text;
@@ -36,8 +36,8 @@ pub(super) fn check_ttl(request: &Request, mapping: &Mapping) -> Result<(), Find
     Err(Rule::Y16.blocks(ErrorCode::RowCountMismatch, message))
 }
 
-/// Y-9: a Distributed table that has a new UUID column as String must change after the switch. If it changed first, ClickHouse
-/// would refuse its inserts into a FixedString, and store them in a String with another spelling. This gives a warning once accepted.
+/// A Distributed table that has a new UUID column as String must change after the switch. If it changed first, ClickHouse would refuse its
+/// inserts into a FixedString, and store them in a String with another spelling. This gives a warning once accepted (Y-9).
 pub(super) fn check_distributed(scene: &Scene<'_, impl Process>) -> Result<Option<String>, Finding> {
     let (mut columns, mut afterwards) = (BTreeSet::new(), BTreeSet::new());
     let is_above = |it: &&Table| {

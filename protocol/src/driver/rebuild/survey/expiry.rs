@@ -1,5 +1,5 @@
-//! Y-15: finds the rows that the target's parts keep although its TTL has ended. The new parts get new deadlines, so the candidate
-//! would delete those rows, and the comparison leaves them out.
+//! Finds the rows that the target's parts keep although its TTL has ended. The new parts get new deadlines, so the candidate would delete
+//! those rows, and the comparison leaves them out (Y-15).
 
 use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::{Queries, Rows, Tables};
@@ -37,7 +37,7 @@ impl KeptRows {
         copiers: &[Pair<'_>],
     ) -> Result<(), Finding> {
         let rules = &method.criteria.own_expiry;
-        // Y-18: every filter of the target needs this risk, so it says nothing about the rows that match.
+        // Every filter of the target needs this risk, so it says nothing about the rows that match (Y-18).
         let is_filtered = method.filter.is_some();
         let is_accepted = request.accepted.contains(&Risk::LostHistory) && !is_filtered;
         if rules.old.is_empty() || rules.new.is_empty() || is_accepted {

@@ -1,4 +1,4 @@
-//! Y-18: what the servers have to say about `spec.where`.
+//! Asks the servers whether `spec.where` is valid, and whether it matches a row (Y-18).
 
 use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::{Queries, Rows, Sought, TextOf};

@@ -1,4 +1,4 @@
-//! Y-18: tells the user how many rows the new table will not have, whichever risks are accepted.
+//! Tells the user how many rows the new table will not have, whichever risks are accepted (Y-18).
 
 use crate::driver::rebuild::port::{Losses, Queries, Rows};
 use crate::driver::rebuild::reader::Reader;

@@ -1,5 +1,5 @@
 //! Examines the tables, disks and writers of a rebuild, to decide how to copy the rows and to find every reason to refuse. It
-//! only reads, so the `plan` command runs it too. Rules Y-1 and Y-9.
+//! only reads, so the `plan` command runs it too (Y-1, Y-9).
 
 mod costs;
 mod definition;

@@ -1,4 +1,4 @@
-//! Y-19: tells the user how many partitions the new table will have, and whether it will fit. None of this refuses a rebuild.
+//! Tells the user how many partitions the new table will have, and whether it will fit. None of this refuses a rebuild (Y-19).
 
 use super::PARTITIONS_MAX;
 use crate::driver::rebuild::pair::Pair;

@@ -1,5 +1,5 @@
-//! Y-1: what is checked only before the start. Each query runs over no rows, so that a rebuild does not copy for a day to learn that
-//! it cannot run.
+//! Makes the checks that come only before the start. Each query runs over no rows, so that a rebuild does not copy for a day to learn that
+//! it cannot run (Y-1).
 
 use super::variants;
 use crate::driver::rebuild::dictionaries::GRANTS;
@@ -14,7 +14,7 @@ use crate::rebuild::candidate::mapping::invalid_expression;
 use crate::rebuild::chunks::chunk::{ByShard, Chunk, Ranges};
 use crate::rebuild::comparison::division::Keys;
 use crate::rebuild::method::Method;
-use crate::rebuild::variants::backfill;
+use crate::rebuild::table::expression::doubtful_functions;
 use crate::sql::parse::TableName;
 use crate::sql::quoting::{identifier, literal};
 use crate::types::code::ErrorCode;
@@ -35,8 +35,9 @@ pub(super) fn check_candidate(pairs: &[Pair<'_>], unites_copies: bool) -> Result
             && one.tables.map(Table::definition) == other.tables.map(Table::definition)
     };
     if !pairs.iter().all(|one| pairs.iter().all(|other| is_alike(one, other))) {
-        let replicates = |table: &Table| table.engine.starts_with("Replicated");
-        let message = if pairs.iter().all(|it| !replicates(it.tables.old) && replicates(it.tables.new)) {
+        let is_replicated = |table: &Table| table.engine.starts_with("Replicated");
+        let message = if pairs.iter().all(|it| !is_replicated(it.tables.old) && is_replicated(it.tables.new))
+        {
             "candidate: it would replicate between servers that each have a separate copy of the target; unite those first, with spec.replicate or the command replicate"
         } else {
             "candidate: it must replicate between the same servers as the target, and each table needs one definition on all of them"
@@ -72,14 +73,14 @@ pub(super) fn check_mutations(snapshot: &TableSnapshot) -> Result<(), Finding> {
 pub(super) async fn check_stored_values(reader: &Reader<'_, impl Tables + Rows>) -> Result<(), Finding> {
     for method in reader.method.each() {
         let (table, mut columns) = (&method.mapping.old.name, method.copied_columns());
-        columns.retain(|it| !backfill::doubtful_functions(&it.default).is_empty());
+        columns.retain(|it| !doubtful_functions(&it.default).is_empty());
         if columns.is_empty() {
             continue;
         }
         let names = Vec::from_iter(columns.iter().map(|it| it.name.as_str()));
         let unstored = reader.port.unstored_columns(&reader.server.uuid, table, &names).await?;
         for column in columns.into_iter().filter(|it| unstored.contains(&it.name)) {
-            for function in backfill::doubtful_functions(&column.default) {
+            for function in doubtful_functions(&column.default) {
                 match reader.try_function(&function).await {
                     Err(NOT_DETERMINISTIC) => return Err(unmaterialized(table, &column.name, &function)),
                     // This is a keyword, or a function with a syntax of its own.

@@ -1,4 +1,4 @@
-//! Y-9: what the pause and the new columns would do to everyone who writes to the target.
+//! Reads what the pause and the new columns would do to everyone who writes to the target (Y-9).
 
 use super::scene::Scene;
 use crate::admission::activity::Inlets;
@@ -136,7 +136,7 @@ async fn refreshable_views(
     Ok(views)
 }
 
-/// Y-17: the queued results of a view are sent in the pause, and would wait in the closed workload of their writer.
+/// The queued results of a view are sent in the pause, and would wait in the closed workload of their writer (Y-17).
 fn can_hold<P>(scene: &Scene<'_, P>) -> bool {
     scene.flow.origin.routes().iter().all(|it| it.through.is_none())
 }

@@ -1,3 +1,5 @@
+//! Tests the order in which the copy takes the bulk and the tails.
+
 use super::*;
 use crate::observation::parts::PartFacts;
 use crate::rebuild::changes::set_checkpoint;

@@ -27,7 +27,7 @@ use crate::rebuild::method::sharding::Sharding;
 use crate::rebuild::method::{Method, check_engines};
 use crate::rebuild::risk::Risk;
 use crate::rebuild::table::column::Column;
-use crate::rebuild::table::expression::{bare, reads};
+use crate::rebuild::table::expression::{bare, is_steady, reads};
 use crate::rebuild::table::query::{self, Query};
 use crate::rebuild::table::side::{Family, Side, Structure};
 use crate::record::rebuild::{Destination, Route};
@@ -44,9 +44,6 @@ use select::Select;
 use source::Reading;
 use std::collections::BTreeSet;
 
-/// Functions whose names begin like this are allowed in a view, although ClickHouse's query cache calls them not deterministic. They
-/// read only the row, a setting, or a table's present values.
-const STEADY_FUNCTIONS: [&str; 5] = ["arrayjoin", "dict", "joinget", "timezone", "region"];
 const ALSO_UNGUARDED: &str = "With LostHistory, nothing checks for history that only the target has. List such partitions in spec.backfill.keepPartitions.";
 
 impl Feed {
@@ -364,15 +361,6 @@ fn functions(text: &str, stamps: bool, mapping: &Mapping, computed: &[&Column]) 
     all.extend(computed.iter().filter(|it| it.is_alias()).flat_map(|it| walk::functions(&it.default)));
     all.retain(|it| !is_steady(it));
     all
-}
-
-/// Gives the functions of an expression that a server has to confirm as deterministic.
-pub(crate) fn doubtful_functions(expression: &str) -> BTreeSet<String> {
-    walk::functions(expression).into_iter().filter(|it| !is_steady(it)).collect()
-}
-
-fn is_steady(function: &str) -> bool {
-    STEADY_FUNCTIONS.iter().any(|start| function.to_lowercase().starts_with(start))
 }
 
 fn warnings(view: &View<'_>, reading: &Reading<'_>, feed: &Feed) -> Vec<String> {

@@ -1,4 +1,4 @@
-//! Y-12: finds the views of a backfill, and what refuses them.
+//! Finds the views of a backfill, and what refuses them (Y-12).
 
 use super::history::guarded_history;
 use super::rebalance::try_sharding;
@@ -253,7 +253,7 @@ fn unusable(view: &TableName, server: &Server, error: QueryError) -> Finding {
     refused(view, format!("its query fails on {} with {error}; {hint}", server.label))
 }
 
-/// Y-12: each view's query must run over a chunk, and give a row the same result at any time.
+/// Each view's query must run over a chunk, and give a row the same result at any time (Y-12).
 pub(in crate::driver::rebuild::survey) async fn refusals_of_views(
     reader: &Reader<'_, impl Tables + Rows>,
 ) -> Result<Vec<Finding>, Finding> {

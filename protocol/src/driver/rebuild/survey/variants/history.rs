@@ -1,4 +1,4 @@
-//! Y-13: what a survey can tell of the history that a backfill would lose.
+//! Looks for signs that a backfill would lose history, before it copies anything (Y-13).
 
 use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::{Queries, QueryLog, Rows, Tables};
@@ -23,8 +23,8 @@ pub(super) fn guarded_history<'a>(request: &Request, method: &'a Method) -> Opti
     method.recomputation().filter(|_| request.guards_history()).map(|it| &it.history)
 }
 
-/// Y-13: finds a loss of history that the comparison of totals could miss. As far as that comparison can still name the partitions
-/// to keep, the loss only holds back the pause.
+/// Finds a loss of history that the comparison of totals could miss. As far as that comparison can still name the partitions to keep, the
+/// loss only holds back the pause (Y-13).
 pub(in crate::driver::rebuild::survey) async fn check_history(
     scene: &Scene<'_, impl Tables + QueryLog>,
     logs: &mut SurveyedLogs,
@@ -74,7 +74,7 @@ pub(in crate::driver::rebuild::survey) async fn check_history(
     Ok(direct_insert)
 }
 
-/// Y-13: the keys and totals of the target must be comparable with those of the candidate.
+/// The keys and totals of the target must be comparable with those of the candidate (Y-13).
 pub(super) async fn try_comparison(reader: &Reader<'_, impl Rows>) -> Result<(), Finding> {
     let Err(error) = reader.ask().lost_history(Ranges::new(), Keys::OfNewRows, 0, None).await else {
         return Ok(());

@@ -1,4 +1,4 @@
-//! Y-14: the tables that must follow a rebalanced one, and whether they can.
+//! Finds the tables that must follow a rebalanced one, and says whether they can (Y-14).
 
 use crate::admission::activity::Inlets;
 use crate::driver::rebuild::port::Tables;

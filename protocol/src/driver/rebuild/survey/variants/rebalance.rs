@@ -1,4 +1,4 @@
-//! Y-14: reads where the rows of a rebalance belong, and what refuses it.
+//! Reads where the rows of a rebalance belong, and what refuses it (Y-14).
 
 use super::neighbours;
 use crate::driver::rebuild::failure;
@@ -50,7 +50,7 @@ pub(super) async fn extend(
     Ok(StoredSharding { design, unswitched_ms: 0, switched_ms: None })
 }
 
-/// Y-14: the sharding key must be deterministic, and the `rebuildUser` must reach the other shards.
+/// The sharding key must be deterministic, and the `rebuildUser` must reach the other shards (Y-14).
 pub(super) async fn try_sharding(
     reader: &Reader<'_, impl Tables + Rows>,
     refuse: impl Fn(&str) -> Finding,

@@ -1,4 +1,4 @@
-//! Y-21: reads which shard each plain copy belongs to, what the copies share, and what refuses their union.
+//! Reads which shard each plain copy belongs to, what the copies share, and what refuses their union (Y-21).
 
 use crate::admission::inventory;
 use crate::driver::examination::admission_ask;
@@ -167,7 +167,7 @@ async fn check_surroundings(
     surroundings.objection().map_or(Ok(()), Err)
 }
 
-/// Y-21: fails unless every server has the same plain table, or each shard has it replicated already.
+/// Fails unless every server has the same plain table, or each shard has it replicated already (Y-21).
 pub(in crate::driver::rebuild) async fn check_copies(
     port: &impl Tables,
     names: &Names,
