@@ -113,6 +113,15 @@ fn protocol_folders_import_only_earlier_ones() {
     assert_order("protocol/src", "crate::", &order);
 }
 
+/// `driver/mod.rs` also exports single items, and each stands just before the module that defines it.
+#[test]
+fn drivers_import_only_earlier_ones() {
+    let order = "ports intent diagnose drift due recreated cas moves Memory Requeue memory record_read standing loss examination verdict \
+                 placement Conclusion Driver End Gate Held Met ObjectState PortAnswer PortCall Progress Report Retries RetryStatus \
+                 SetStage Tick Tracker troubled unwritten publication publisher set reconcile upkeep prune repair bootstrap rebuild";
+    assert_order("protocol/src/driver", "crate::driver::", &Vec::from_iter(order.split(' ')));
+}
+
 #[test]
 fn files_of_the_rebuild_import_only_earlier_ones() {
     let order = "progress view port stop request journal run failure reader settings pair copier query_log dictionaries tiers survey \
@@ -236,6 +245,13 @@ fn clickhouse_folders_import_only_earlier_ones() {
         "scratch",
     ];
     assert_order("src/clickhouse", "crate::clickhouse::", &order);
+}
+
+#[test]
+fn files_for_kubernetes_import_only_earlier_ones() {
+    let order = "room conditions findings audit events crds leader refused scope witness listed undecodable merged written writes \
+                 result finalizer watch_backoff watch";
+    assert_order("src/kubernetes", "crate::kubernetes::", &Vec::from_iter(order.split(' ')));
 }
 
 #[test]

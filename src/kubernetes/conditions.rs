@@ -1,6 +1,5 @@
 //! Conditions as a pure function of the old ones: a time changes only when a status does.
 
-use super::findings::joined;
 use super::room::Room;
 pub(crate) use crate::api::is_true;
 use crate::api::{ConditionType, Reason, Word};
@@ -136,6 +135,27 @@ pub(crate) fn cut(text: &str, bytes_max: usize) -> String {
         end -= 1;
     }
     format!("{}{mark}", &line[..end])
+}
+
+/// One text of several, within a bound. Whole ones only, unless the first alone is too long; what does not fit is counted.
+pub(crate) fn joined(texts: &[&str], separator: &str, bytes_max: usize) -> String {
+    let more = |rest: usize| if rest > 0 { format!("; and {rest} more") } else { String::new() };
+    let Some((first, others)) = texts.split_first() else { return String::new() };
+    let room = bytes_max.saturating_sub(more(others.len()).len());
+    if first.len() > room {
+        return format!("{}{}", cut(first, room), more(others.len()));
+    }
+    let mut text = (*first).to_owned();
+    for (at, other) in others.iter().enumerate() {
+        let rest = others.len() - at;
+        if text.len() + separator.len() + other.len() + more(rest - 1).len() > bytes_max {
+            text.push_str(&more(rest));
+            break;
+        }
+        text.push_str(separator);
+        text.push_str(other);
+    }
+    text
 }
 
 #[cfg(test)]

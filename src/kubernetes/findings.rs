@@ -1,6 +1,6 @@
 //! Findings as one text: what is found on several members names all of them, within a bound.
 
-use super::conditions::cut;
+use super::conditions::joined;
 use crate::api::{ClusterPublicationStatus, Outcome};
 use publication_protocol::driver::End;
 use publication_protocol::types::code::ErrorCode;
@@ -26,27 +26,6 @@ pub(crate) fn is_said(old: &ClusterPublicationStatus, code: ErrorCode, end: End)
         End::Waiting | End::Gone | End::Succeeded => old.outcome,
     };
     old.outcome == outcome && old.error.as_ref().is_some_and(|error| error.code == code.as_str())
-}
-
-/// One text of several, within a bound. Whole ones only, unless the first alone is too long; what does not fit is counted.
-pub(crate) fn joined(texts: &[&str], separator: &str, bytes_max: usize) -> String {
-    let more = |rest: usize| if rest > 0 { format!("; and {rest} more") } else { String::new() };
-    let Some((first, others)) = texts.split_first() else { return String::new() };
-    let room = bytes_max.saturating_sub(more(others.len()).len());
-    if first.len() > room {
-        return format!("{}{}", cut(first, room), more(others.len()));
-    }
-    let mut text = (*first).to_owned();
-    for (at, other) in others.iter().enumerate() {
-        let rest = others.len() - at;
-        if text.len() + separator.len() + other.len() + more(rest - 1).len() > bytes_max {
-            text.push_str(&more(rest));
-            break;
-        }
-        text.push_str(separator);
-        text.push_str(other);
-    }
-    text
 }
 
 /// What a person does about what [`told`] tells, where the code's page does not say it: as many remedies as fit, whole.

@@ -4,6 +4,7 @@ pub(crate) mod audit;
 pub(crate) mod conditions;
 pub(crate) mod crds;
 pub(crate) mod events;
+pub(crate) mod finalizer;
 pub(crate) mod findings;
 pub(crate) mod leader;
 pub(crate) mod listed;

@@ -1,12 +1,12 @@
 //! Watches of our kinds: pruned stores, and which changes start a pass.
 
+use super::finalizer::{Guarded, has_finalizer};
 use super::listed::Listed;
 use super::merged::merged;
 use super::result;
 use super::scope::Scope;
 use super::undecodable::Undecodable;
 use super::watch_backoff::with_backoff;
-use super::writes::{Guarded, has_finalizer};
 use crate::api::tracking::TRACKED_BY;
 use crate::api::{
     ClusterPublicationStatus, Decode, ExtendedCluster, ExtendedPublication, ExtendedVerdict, Outcome,

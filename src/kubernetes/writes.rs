@@ -5,9 +5,7 @@
 //! back the witness of another one (C-14) or the root of a facade (B-6), nor call an operation failed that was dispatched
 //! meanwhile.
 
-use super::result;
 use super::written::Written;
-use crate::api::{ExtendedCluster, ExtendedPublication, FINALIZER, IN_USE_FINALIZER};
 use kube::api::{Patch, PatchParams};
 use kube::core::NamespaceResourceScope;
 use kube::{Api, Client, Resource, ResourceExt};
@@ -59,16 +57,16 @@ impl Version {
         }
     }
 
-    fn get(&self) -> Option<String> {
+    pub(super) fn get(&self) -> Option<String> {
         self.last.lock().version.clone()
     }
 
     /// The status as the pass has read it, or written it last.
-    fn status(&self) -> Value {
+    pub(super) fn status(&self) -> Value {
         self.last.lock().content["status"].clone()
     }
 
-    fn set<K: Resource + Serialize>(&self, object: &K) {
+    pub(super) fn set<K: Resource + Serialize>(&self, object: &K) {
         *self.last.lock() =
             Last { version: object.meta().resource_version.clone(), content: content(object) };
         self.written.note(object);
@@ -95,7 +93,8 @@ pub(crate) async fn apply_status_over<K, S>(
     version: &Version,
 ) -> kube::Result<()>
 where
-    K: Guarded + Clone + DeserializeOwned + Serialize + std::fmt::Debug,
+    K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>,
+    K: Clone + DeserializeOwned + Serialize + std::fmt::Debug,
     S: Serialize,
 {
     let written = match write_status(client, object, status, version.get()).await {
@@ -145,77 +144,6 @@ where
     }
     let params = PatchParams::apply(MANAGER).force();
     api.patch_status(&object.name_any(), &params, &Patch::Apply(&patch)).await
-}
-
-/// A kind that we put a finalizer on.
-pub(crate) trait Guarded: Resource<Scope = NamespaceResourceScope, DynamicType = ()> {
-    const FINALIZER: &'static str;
-}
-
-impl Guarded for ExtendedPublication {
-    const FINALIZER: &'static str = FINALIZER;
-}
-
-impl Guarded for crate::api::ExtendedSet {
-    const FINALIZER: &'static str = FINALIZER;
-}
-
-impl Guarded for ExtendedCluster {
-    const FINALIZER: &'static str = IN_USE_FINALIZER;
-}
-
-/// Whether our finalizer is there.
-pub(crate) fn has_finalizer<K: Guarded>(object: &K) -> bool {
-    object.finalizers().iter().any(|f| f == K::FINALIZER)
-}
-
-/// What happens to our finalizer.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Finalizer {
-    Add,
-    /// Adds it, and notes the object's UID, so that a restored copy can be told from a new object (Y-20).
-    Begin,
-    Remove,
-    /// Removes it, and notes the final status of an object that stays (H-4).
-    Conclude,
-}
-
-/// Adds or removes our finalizer, keeping everybody else's: a list of finalizers can only be replaced as a whole, so it
-/// is written over the version that it was read from, and over nothing newer. A conflict means that the object is
-/// looked at again.
-///
-/// `version`: as the pass has read the object, or as it wrote it itself over what it had read.
-pub(crate) async fn set_finalizer<K>(
-    client: &Client,
-    object: &K,
-    what: Finalizer,
-    version: &Version,
-) -> kube::Result<()>
-where
-    K: Guarded + Clone + DeserializeOwned + Serialize + std::fmt::Debug,
-{
-    let mut finalizers: Vec<&str> =
-        object.finalizers().iter().map(String::as_str).filter(|f| *f != K::FINALIZER).collect();
-    let adds = matches!(what, Finalizer::Add | Finalizer::Begin);
-    finalizers.extend(adds.then_some(K::FINALIZER));
-    let over = version.get().or_else(|| object.resource_version());
-    let mut metadata = json!({"finalizers": finalizers, "resourceVersion": over});
-    match what {
-        Finalizer::Begin => metadata["annotations"] = result::annotations(object, None),
-        Finalizer::Conclude if object.meta().deletion_timestamp.is_none() => {
-            metadata["annotations"] = result::annotations(object, Some(&version.status()));
-        }
-        _ => {}
-    }
-    match patch_metadata(client, object, metadata).await {
-        // Gone already: that is what removing the finalizer was for.
-        Err(kube::Error::Api(status)) if status.code == 404 && !adds => Ok(()),
-        Err(error) => Err(error),
-        Ok(written) => {
-            version.set(&written);
-            Ok(())
-        }
-    }
 }
 
 /// Merges these fields into the metadata. It fails on a successor of the same name.

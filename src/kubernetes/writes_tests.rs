@@ -1,4 +1,6 @@
 use super::*;
+use crate::api::{ExtendedPublication, FINALIZER};
+use crate::kubernetes::finalizer::{Finalizer, set_finalizer};
 use http::{Request, Response};
 use http_body_util::BodyExt;
 use kube::client::Body;

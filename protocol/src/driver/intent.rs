@@ -266,3 +266,10 @@ pub(crate) fn invariant() -> Finding {
         "the operator refused its own invalid phase change; report this as a bug",
     )
 }
+
+pub(crate) fn abandoned() -> Finding {
+    Rule::J2.blocks(
+        ErrorCode::OutcomeUnknown,
+        "a NotApplied verdict ended the publication; publish again under a new candidate name",
+    )
+}

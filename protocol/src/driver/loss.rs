@@ -8,7 +8,7 @@
 use crate::authority::Now;
 use crate::authority::read::AuthorityRead;
 use crate::driver::intent::Intent;
-use crate::driver::lost_authority;
+use crate::driver::record_read::lost_authority;
 use crate::observation::queue::{HostResult, QueueRow, host_result};
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;

@@ -10,6 +10,7 @@ mod due;
 pub mod examination;
 pub mod intent;
 pub mod loss;
+mod memory;
 mod moves;
 pub mod placement;
 pub mod ports;
@@ -19,11 +20,13 @@ mod publication;
 pub mod publisher;
 #[doc(hidden)]
 pub mod rebuild;
-pub(crate) mod receipt;
+pub(crate) mod reconcile;
+mod record_read;
 #[doc(hidden)]
 pub mod recreated;
 pub mod repair;
 pub mod set;
+pub(crate) mod standing;
 pub mod upkeep;
 pub mod verdict;
 
@@ -31,4 +34,5 @@ pub use crate::released::calls::{Call, Input};
 pub use examination::{
     Review, Standing, admission_ask, review, review_references, review_with, where_placed, where_retained,
 };
+pub use memory::{Memory, Requeue};
 pub use publication::*;

@@ -7,8 +7,7 @@ use super::examination::held_by;
 use super::intent::Intent;
 use super::moves::PlannedMove;
 use super::ports::{Catalog, ControlTable, Environment};
-use super::publication::read_record;
-use super::upkeep::intent;
+use super::record_read::read_record;
 use super::verdict::{SlotName, agreed_row};
 use crate::admission::inventory;
 use crate::admission::leftover::{Leftover, Mention, kept};
@@ -205,7 +204,7 @@ impl<C: ControlTable, K: Catalog, E: Environment> Pruner<'_, C, K, E> {
             target: target.to_owned(),
             declared_internal_replication: self.declared_internal_replication,
         };
-        intent(&slot, self.owner.clone(), self.deadlines)
+        slot.intent(self.owner.clone(), self.deadlines)
     }
 }
 

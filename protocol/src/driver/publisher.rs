@@ -1,14 +1,12 @@
 //! Runs the pass of a publication: performs what the driver asks for, over the ports. No decision is made here.
 
-pub use crate::released::passes::{pass, resume};
+pub use crate::released::passes::{pass, reconcile, resume};
 
 use crate::admission::{Terms, failing_queue, is_behind};
 use crate::driver::intent::Intent;
 use crate::driver::placement;
 use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Owners};
-use crate::driver::{
-    Conclusion, Driver, Held, ObjectState, PortAnswer, PortCall, Report, Tick, Tracker, set,
-};
+use crate::driver::{Driver, ObjectState, PortAnswer, PortCall, Report, Tick};
 use crate::sql::parse::TableName;
 use crate::types::identity::Names;
 use crate::types::phase::Phase;
@@ -57,48 +55,12 @@ impl<C: ControlTable, K: Catalog, D: Ddl, O: Owners, E: Environment> AllPorts fo
 pub struct Request<'a> {
     /// The object.
     pub object: &'a ObjectState,
-    /// Its operation. [`Intent::changed`] is ignored: the [`Tracker`] decides it.
+    /// Its operation. [`Intent::changed`] is ignored: the [`Tracker`](super::Tracker) decides it.
     pub intent: Intent,
     /// What the object and its cluster ask for beyond the intent.
     pub terms: Terms,
     /// G-4: a digest of what a person can change to have a failed DROP retried.
     pub inputs_digest: String,
-}
-
-/// Runs one pass for an object, as the operator does. `hold` is asked at each step: once it gives a reason, nothing new is
-/// dispatched. `written` is called with each phase as soon as its write is verified.
-pub async fn reconcile<C: ControlTable, K: Catalog, D: Ddl, O: Owners, E: Environment>(
-    request: Request<'_>,
-    tracker: &mut Tracker,
-    ports: &Ports<'_, C, K, D, O, E>,
-    hold: impl Fn() -> Option<Held>,
-    written: impl Fn(Phase),
-) -> Conclusion {
-    if tracker.set.is_some() {
-        return Box::pin(set::reconcile_alone(request, tracker, ports, hold, written)).await;
-    }
-    let Request { object, mut intent, terms, inputs_digest } = request.clone();
-    let operation = intent.operation;
-    tracker.before_pass(object, &mut intent, &inputs_digest);
-    let retries = std::mem::take(&mut tracker.retries);
-    let mut driver = Driver::new(intent, tracker.memory.clone()).with_retries(retries).with_terms(terms);
-    let mut report = drive(&mut driver, ports, || hold().is_some(), &written).await;
-    tracker.retries.clone_from(&driver.pass.retries);
-    if driver.pass.set.needs_set {
-        let mut conclusion = Box::pin(set::reconcile_alone(request, tracker, ports, hold, written)).await;
-        conclusion.met.reset += driver.pass.met.reset;
-        conclusion.met.reference_resets += driver.pass.met.reference_resets;
-        return conclusion;
-    }
-    if report.held == Some(Held::Stopping) {
-        // The driver knows only that it was held. A stopping process stays so, but a suspension may be over by now.
-        report.held = hold().or(Some(Held::Suspended));
-    }
-    let mut conclusion =
-        tracker.after_pass(object, operation, inputs_digest, report, ports.environment.now());
-    conclusion.extension.clone_from(&driver.pass.extension);
-    driver.pass.add_to(&mut conclusion);
-    conclusion
 }
 
 /// The loop of a pass: it asks the driver for the next call, performs it, and gives the driver the answer.

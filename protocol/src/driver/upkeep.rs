@@ -3,7 +3,6 @@
 
 pub use super::due::Upkeep;
 
-use crate::admission::preflight::Accepted;
 use crate::driver::intent::Intent;
 use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Owners, Processes};
 use crate::driver::publisher::{Ports, drive};
@@ -11,8 +10,6 @@ use crate::driver::set::{SetTracker, carry};
 use crate::driver::verdict::{self, SlotName, Waits};
 use crate::driver::{Driver, End, Memory, Progress, Report, Requeue, Retries};
 use crate::record::{Extension, Owner, Slot};
-use crate::types::canonical::Canonical;
-use crate::types::identity::{Names, RowExpectation};
 use crate::types::limits::Deadlines;
 
 /// a `NameCleared` verdict that waits for the same deadline looks more often than this, and so is not made stale.
@@ -60,32 +57,6 @@ pub struct Outcome {
     pub repair: Progress,
 }
 
-/// An intent that names the slot, and an operation that no record has.
-pub(super) fn intent(slot: &SlotName, owner: Owner, deadlines: Deadlines) -> Intent {
-    let nothing = Canonical::new("upkeep/v1").digest();
-    let SlotName { root, cluster, database, target, declared_internal_replication } = slot.clone();
-    Intent {
-        operation: nothing,
-        root,
-        names: Names { cluster, database, target, candidate: String::new() },
-        rows: RowExpectation::Exact(0),
-        plan: nothing,
-        owner,
-        declared_internal_replication,
-        accepted: Accepted::default(),
-        deadlines,
-        deleted: false,
-        deadline_passed: false,
-        suspended: false,
-        behind: None,
-        witnessed: None,
-        changed: false,
-        replaces: None,
-        publishes: None,
-        denied: None,
-    }
-}
-
 /// Runs one pass. `stopping` is asked at each step: once true, nothing new is dispatched.
 pub async fn pass<C, K, D, O, E>(
     request: Request,
@@ -102,7 +73,7 @@ where
 {
     let Request { slot, owner, deadlines, retry, mut upkeep } = request;
     upkeep.sizes = ports.catalog.retained_sizes(&slot.database, &slot.target).await;
-    let intent = Intent { changed: retry, ..intent(&slot, owner, deadlines) };
+    let intent = Intent { changed: retry, ..slot.intent(owner, deadlines) };
     let Remembered { memory, retries, set, waits } = std::mem::take(remembered);
     let mut driver = Driver::new(intent.clone(), memory).with_retries(retries).with_upkeep(upkeep);
     let mut report = drive(&mut driver, ports, &stopping, |_| {}).await;

@@ -1,4 +1,6 @@
-//! The entry points of release 0.1.0 that run one pass. The operator itself calls `reconcile` in `driver/publisher.rs`.
+//! The entry points of release 0.1.0 that run one pass. The operator itself calls `reconcile` in `driver/reconcile.rs`.
+
+pub use crate::driver::reconcile::reconcile;
 
 use crate::driver::intent::Intent;
 use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Owners};

@@ -7,7 +7,7 @@ use super::requeue::WHILE_DELETION_IS_BLOCKED;
 use super::resolve::Resolved;
 use crate::api::{ConditionType, ExtendedCluster, is_true};
 use crate::environment::now;
-use crate::kubernetes::writes::{Finalizer, has_finalizer, set_finalizer};
+use crate::kubernetes::finalizer::{Finalizer, has_finalizer, set_finalizer};
 use kube::ResourceExt;
 use kube::runtime::controller::Action;
 use publication_protocol::types::limits::STALLED_REOBSERVE_MS;

@@ -4,8 +4,8 @@ use crate::api::{
     ConditionType, ErrorStatus, MESSAGE_BYTES_MAX, Reason, TablePlacement, TablePlacementStatus, Word,
     is_true,
 };
-use crate::kubernetes::conditions::{Conditions, cut};
-use crate::kubernetes::findings::{joined, remedy, told};
+use crate::kubernetes::conditions::{Conditions, cut, joined};
+use crate::kubernetes::findings::{remedy, told};
 use crate::kubernetes::room::Room;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use publication_protocol::driver::placement::{Outcome, State, View};

@@ -7,7 +7,8 @@ use crate::api::{
 };
 use crate::cluster_access::{created_ms, deadline_ms, deadline_passed};
 use crate::controller::shared::Shared;
-use crate::kubernetes::writes::{Version, has_finalizer};
+use crate::kubernetes::finalizer::has_finalizer;
+use crate::kubernetes::writes::Version;
 use crate::kubernetes::written::Written;
 use kube::ResourceExt;
 use kube::runtime::reflector::ObjectRef;

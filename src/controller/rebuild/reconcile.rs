@@ -10,11 +10,10 @@ use crate::cluster_access::{no_cluster, rebuild};
 use crate::controller::log;
 use crate::controller::prune::mentions::mark_pruned;
 use crate::controller::shared::Wakeups;
+use crate::kubernetes::finalizer::{Finalizer, Guarded, has_finalizer, set_finalizer};
 use crate::kubernetes::refused::refusal;
 use crate::kubernetes::result;
-use crate::kubernetes::writes::{
-    Finalizer, Guarded, MANAGER, Version, has_finalizer, set_finalizer, strict_post,
-};
+use crate::kubernetes::writes::{MANAGER, Version, strict_post};
 use kube::runtime::controller::Action;
 use kube::runtime::reflector::ObjectRef;
 use kube::{Resource, ResourceExt};

@@ -7,7 +7,7 @@ use crate::cluster_access::credentials::connect;
 use crate::controller::agenda::Says;
 use crate::controller::shared::Shared;
 use crate::environment::now;
-use crate::kubernetes::findings::joined;
+use crate::kubernetes::conditions::joined;
 use crate::kubernetes::room::Room;
 use kube::ResourceExt;
 use publication_protocol::driver::drift::{Difference, Published};

@@ -11,7 +11,7 @@ use crate::controller::aftermath;
 use crate::controller::agenda::{Look, Says, Target};
 use crate::controller::shared::Shared;
 use crate::environment::{System, now};
-use crate::kubernetes::findings::joined;
+use crate::kubernetes::conditions::joined;
 use crate::kubernetes::room::Room;
 use crate::telemetry::metered::{Cas, Metered};
 use futures::StreamExt;

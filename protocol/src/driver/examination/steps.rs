@@ -15,7 +15,7 @@ use crate::admission::{Admitted, admit_with, age, inventory, preflight, retentio
 use crate::authority::control_table::bound_to;
 use crate::authority::read::AuthorityRead;
 use crate::driver::intent::Intent;
-use crate::driver::read_record;
+use crate::driver::record_read::read_record;
 use crate::observation::database::{DatabaseAsk, LogEntries, is_replicated};
 use crate::observation::inventory::Inventory;
 use crate::observation::partitions::{PartitionAnswer, PartitionAsk};

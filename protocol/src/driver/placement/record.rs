@@ -8,7 +8,6 @@ use crate::authority::{Now, Unverified, Write};
 use crate::driver::cas;
 use crate::driver::intent::{check_size, too_many_fences};
 use crate::driver::ports::ControlTable;
-use crate::driver::upkeep::intent;
 use crate::observation::generation::GenerationIdentity;
 use crate::observation::inventory::Member;
 use crate::placement::{Round, Situation, Survey};
@@ -129,7 +128,7 @@ impl Change {
         let candidate = format!("{}{RETIRED_INFIX}", name.target);
         // A transition queues no statement, so its record stores no timeout.
         let deadlines = Deadlines { statement_timeout_ms: 0 };
-        let intent = intent(name, owner.clone(), deadlines).for_move(self.operation, candidate);
+        let intent = name.intent(owner.clone(), deadlines).for_move(self.operation, candidate);
         let format = record_format(&held.facades);
         let base = intent.first_record(last, format, survey.inventory.clone(), desired.clone(), now, random);
         let transition = Some(Box::new(self.transition.clone()));

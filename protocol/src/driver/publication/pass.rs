@@ -127,7 +127,7 @@ impl Pass {
     }
 
     pub(super) fn judge(&mut self, read: &AuthorityRead, tick: &Tick) -> Result<SlotRead, Finding> {
-        let found = record_read::judge_at(&self.intent, read, &mut self.memory, tick.now)?;
+        let found = record_read::read_record_at(&self.intent, read, &mut self.memory, tick.now)?;
         let record = found.slot.as_ref().map(|slot| &slot.record);
         self.server = Some(found.server.clone());
         self.facades.clone_from(&found.facades);

@@ -4,8 +4,8 @@
 //! It opens gates, and writes the two decisions. An attempt begins and is decided within one pass, so an undecided one that a
 //! pass finds is aborted.
 
-use super::standing::{Change, Standing, View, standing};
 use crate::driver::Gate;
+use crate::driver::standing::{Change, Standing, View, standing};
 use crate::record::{Approval, Commit, Ending, Membership, SetEnding, TakenSlot};
 use crate::sql::parse::TableName;
 use crate::types::canonical::Digest;

@@ -8,10 +8,9 @@ mod conclusion;
 pub(crate) mod coordinator;
 mod intents;
 mod pass;
-mod rival;
 mod shell;
-pub(crate) mod standing;
 
+pub use super::publication::outcome::tracker::SetTracker;
 pub use approval::approval_digest;
 pub use conclusion::SetConclusion;
 
@@ -20,7 +19,7 @@ use crate::authority::Now;
 use crate::driver::intent::Intent;
 use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Owners};
 use crate::driver::publisher::{AllPorts, Ports, Request};
-use crate::driver::{Conclusion, End, Held, Memory, ObjectState, Report, Tick, Tracker, troubled};
+use crate::driver::{Conclusion, End, Held, ObjectState, Report, Tick, Tracker, troubled};
 use crate::record::Membership;
 use crate::sql::parse::TableName;
 use crate::types::canonical::Digest;
@@ -32,15 +31,6 @@ use crate::types::phase::Phase;
 use crate::types::rule::Rule;
 use approval::Demand;
 use pass::Pass;
-use std::collections::BTreeMap;
-
-/// What a process remembers of one set between passes. Losing it is safe.
-#[derive(Debug, Clone, Default)]
-pub struct SetTracker {
-    tables: BTreeMap<TableName, Tracker>,
-    memory: Memory,
-    attempts: rival::Attempts,
-}
 
 impl SetTracker {
     /// G-4: a verdict that concerns the set took effect.

@@ -2,14 +2,15 @@
 
 use super::approval::Demand;
 use super::coordinator::{Coordinator, Role, Run};
-use super::standing::{Change, View, ended};
 use super::{SetTracker, intents};
 use crate::admission::Terms;
 use crate::authority::read::AuthorityRead;
 use crate::authority::{Now, Unverified, Verified};
 use crate::driver::intent::{Intent, invariant};
+use crate::driver::record_read::read_record_at;
 use crate::driver::recreated::earlier_operation;
-use crate::driver::{Driver, Gate, Report, SetStage, Tick, Tracker, read_record_at, unwritten};
+use crate::driver::standing::{Change, View, ended};
+use crate::driver::{Driver, Gate, Report, SetStage, Tick, Tracker, unwritten};
 use crate::record::{FullSlot, Membership, SetEnding};
 use crate::sql::parse::TableName;
 use crate::types::canonical::Digest;

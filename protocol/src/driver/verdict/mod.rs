@@ -18,21 +18,23 @@ pub(super) use waits::clear_fence;
 pub use waits::{OPERATOR_UID, Waits};
 
 use crate::admission::inventory;
+use crate::admission::preflight::Accepted;
 use crate::authority::Now;
 use crate::authority::control_table::is_of_root;
 use crate::authority::read::AuthorityRead;
+use crate::driver::intent::Intent;
 use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Processes};
 use crate::driver::{Memory, Requeue};
 use crate::observation::database::LogEntries;
 use crate::observation::members::{MembersAsk, Scope};
 use crate::observation::unread::read_failures;
 use crate::record::{
-    Extension, FullRecord, FullSlot, Record, RecordError, SCHEMA_VERSION, Slot, VersionedRow,
+    Extension, FullRecord, FullSlot, Owner, Record, RecordError, SCHEMA_VERSION, Slot, VersionedRow,
 };
-use crate::types::canonical::Digest;
+use crate::types::canonical::{Canonical, Digest};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
-use crate::types::identity::{CorrelationToken, RootId, target_key};
+use crate::types::identity::{CorrelationToken, Names, RootId, RowExpectation, target_key};
 use crate::types::limits::Deadlines;
 use crate::types::rule::Rule;
 use crate::verdict::{Afresh, Decision, Inspection, Verdict, apply, evidence};
@@ -57,6 +59,32 @@ impl SlotName {
     ///
     pub fn key(&self) -> String {
         target_key(self.root, &self.cluster, &self.database, &self.target).to_string()
+    }
+
+    /// An intent that names the slot, and an operation that no record has.
+    pub(super) fn intent(&self, owner: Owner, deadlines: Deadlines) -> Intent {
+        let nothing = Canonical::new("upkeep/v1").digest();
+        let SlotName { root, cluster, database, target, declared_internal_replication } = self.clone();
+        Intent {
+            operation: nothing,
+            root,
+            names: Names { cluster, database, target, candidate: String::new() },
+            rows: RowExpectation::Exact(0),
+            plan: nothing,
+            owner,
+            declared_internal_replication,
+            accepted: Accepted::default(),
+            deadlines,
+            deleted: false,
+            deadline_passed: false,
+            suspended: false,
+            behind: None,
+            witnessed: None,
+            changed: false,
+            replaces: None,
+            publishes: None,
+            denied: None,
+        }
     }
 }
 

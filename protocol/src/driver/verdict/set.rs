@@ -4,7 +4,7 @@ use super::outcome::undecided;
 use super::{Outcome, Ports, SlotName, agreed, store};
 use crate::driver::Memory;
 use crate::driver::ports::{ControlTable, Environment, Processes};
-use crate::driver::set::standing::{Change, Standing, View, standing};
+use crate::driver::standing::{Change, Standing, View, standing};
 use crate::record::{FullRecord, FullSlot, SetEnding, VerdictNote};
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;

@@ -5,7 +5,7 @@ mod worker;
 mod world;
 
 use crate::driver::set::coordinator::Outcome;
-use crate::driver::set::standing::Change;
+use crate::driver::standing::Change;
 use crate::record::{SetEnding, VerdictNote};
 use crate::types::canonical::Digest;
 use std::collections::{BTreeSet, HashSet};

@@ -3,7 +3,7 @@
 
 use super::world::{Cas, Config, Row, TABLES};
 use crate::driver::set::coordinator::{Coordinator, Outcome, Role, Run, Step};
-use crate::driver::set::standing::{Change, Clearing, View, clearing};
+use crate::driver::standing::{Change, Clearing, View, clearing};
 use crate::driver::{Gate, gates};
 use crate::record::{Membership, SetEnding};
 use crate::sql::parse::TableName;

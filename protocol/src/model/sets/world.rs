@@ -1,6 +1,6 @@
 //! Keeper, the fate of each table, and the judge. The judge looks at what was written, never at a decision.
 
-use crate::driver::set::standing::View;
+use crate::driver::standing::View;
 use crate::record::Ending;
 use crate::types::canonical::Digest;
 use crate::types::phase::Phase;

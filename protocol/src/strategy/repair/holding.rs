@@ -1,6 +1,7 @@
 //! where each member has its two tables. Nothing is repaired unless that is known of all members.
 
 use super::refuse;
+use crate::admission::new_table::Place;
 use crate::observation::generation::{NotAGeneration, TableFact};
 use crate::observation::inventory::Member;
 use crate::observation::members::MembersAnswer;
@@ -10,6 +11,7 @@ use crate::strategy::decision::Evidence;
 use crate::strategy::exchange::replica::{Found, MemberState};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
+use crate::types::identity::Names;
 use crate::types::rule::Rule;
 
 /// One member's tables.
@@ -98,4 +100,13 @@ fn unexpected(name: &str, found: Found, on: &str) -> Finding {
         }
     };
     refuse(Rule::Q1, what)
+}
+
+/// Where the members of a repair have the new table.
+pub(crate) fn places(names: &Names, held: &[Holding]) -> Vec<Place> {
+    Place::all(held.iter().map(|holding| {
+        let (target, aside) = (names.target.as_str(), holding.aside.as_deref().unwrap_or(&names.candidate));
+        let (new, old) = if holding.serves_new { (target, aside) } else { (aside, target) };
+        (&holding.member.server_uuid, new, old)
+    }))
 }

@@ -7,7 +7,7 @@
 mod holding;
 mod turn;
 
-pub(crate) use holding::{Holding, holdings};
+pub(crate) use holding::{Holding, holdings, places};
 pub(crate) use turn::{Batch, Turn, next, rehearse};
 
 use super::decision::Evidence;

@@ -5,7 +5,7 @@ use crate::api::{
     Word, is_true,
 };
 use crate::controller::publication::status::{self, Facts};
-use crate::kubernetes::findings::joined;
+use crate::kubernetes::conditions::joined;
 use crate::kubernetes::room::{Room, bytes};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use publication_protocol::driver::Report;

@@ -3,6 +3,7 @@
 use super::{Admitting, absence, moving, placement, prepare, upkeep};
 use crate::authority::read::AuthorityRead;
 use crate::driver::examination::{drifted, expired, held_against};
+use crate::driver::intent::abandoned;
 use crate::driver::publication::admit::first_look::FirstLook;
 use crate::driver::publication::admit::owner::AskingOwner;
 use crate::driver::publication::in_set::gates;
@@ -17,7 +18,6 @@ use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::FenceToken;
 use crate::types::phase::Phase;
-use crate::types::rule::Rule;
 
 pub(crate) fn open(pass: &mut Pass, read: &AuthorityRead, tick: &Tick) -> Then {
     let found = match pass.judge(read, tick) {
@@ -175,11 +175,4 @@ impl LookingBack {
         pass.report.states = member_states(&self.slot.record, answer).0;
         Then::end(End::Succeeded, drifted(&self.slot, answer).into_iter().collect(), Requeue::Never)
     }
-}
-
-pub(crate) fn abandoned() -> Finding {
-    Rule::J2.blocks(
-        ErrorCode::OutcomeUnknown,
-        "a NotApplied verdict ended the publication; publish again under a new candidate name",
-    )
 }

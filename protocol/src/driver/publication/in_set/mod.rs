@@ -3,3 +3,4 @@
 pub(super) mod gates;
 pub(super) mod guest;
 pub(super) mod other_set;
+pub(super) mod rival;

@@ -7,7 +7,7 @@ use crate::driver::publication::dispatch::record_write::Writing;
 use crate::driver::publication::{
     After, End, Pass, PortAnswer, PortCall, Requeue, Retries, Stage, Then, Tick, record_read,
 };
-use crate::driver::set::standing::{Change, Clearing, Standing, View, clearing, is_set_back, standing};
+use crate::driver::standing::{Change, Clearing, Standing, View, clearing, is_set_back, standing};
 use crate::record::FullSlot;
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
@@ -65,7 +65,7 @@ impl OtherSet {
         match (self, reply) {
             (Self::ReadingFirst(slot), PortAnswer::Record(read)) => {
                 let reader = Intent { witnessed: None, ..pass.intent.clone() };
-                match record_read::judge(&reader, &read, 0) {
+                match record_read::read_record(&reader, &read, 0) {
                     Ok(found) => judge_set(pass, slot, found.slot.as_ref(), tick),
                     Err(_) => wait(pass, &slot),
                 }

@@ -1,6 +1,7 @@
 //! What a pass gives back: facts for status, and what must be remembered until the next pass.
 
 use crate::driver::diagnose::Stuck;
+use crate::driver::{Memory, Requeue};
 use crate::observation::generation::GenerationIdentity;
 use crate::observation::queue::QueueView;
 use crate::receipt::Look;
@@ -33,17 +34,6 @@ pub enum End {
     Halted,
 }
 
-/// When to look again.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Requeue {
-    /// At once.
-    Now,
-    /// After this long.
-    AfterMs(u64),
-    /// Only when something changes.
-    Never,
-}
-
 /// Why an admissible operation is not begun.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum Held {
@@ -53,19 +43,6 @@ pub enum Held {
     Stopping,
     /// An older, converged object of the same target goes first.
     Behind(String),
-}
-
-/// Kept by the observer between passes, in memory only; losing it makes waits longer, never shorter.
-#[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
-pub struct Memory {
-    /// D-5: a record version, and when this observer first read it (monotonic).
-    pub seen: Option<(u64, u64)>,
-    /// C-13: since when members disagree.
-    pub stale_since: Option<u64>,
-    /// F-3: since when the present trouble lasts.
-    pub trouble_since: Option<u64>,
-    /// F-3: waits in a row, for backoff.
-    pub attempt: u32,
 }
 
 /// The result of a pass.

@@ -1,17 +1,20 @@
 //! One object over many passes: what is remembered between them, and the passes that ask no server.
 
 use super::drop_retry::Changes;
+use super::receipt::history;
 use crate::authority::Now;
 use crate::driver::intent::Intent;
+use crate::driver::publication::in_set::rival::Attempts;
 use crate::driver::publication::{
     Conclusion, End, Held, Memory, ObjectState, Report, Requeue, Retries, troubled,
 };
-use crate::driver::receipt::history;
 use crate::receipt::{Look, merged};
+use crate::sql::parse::TableName;
 use crate::types::canonical::Digest;
 use crate::types::finding::{Finding, Severity};
 use crate::types::identity::Random;
 use crate::types::limits::STALLED_REOBSERVE_MS;
+use std::collections::BTreeMap;
 
 /// How soon an object in the queue checks its place. The object before it may leave the queue without waking it.
 const QUEUE_CHECK_MS: u64 = 10_000;
@@ -27,7 +30,15 @@ pub struct Tracker {
     /// When a pass last read the record and found that an older object goes first (monotonic).
     behind_ms: Option<u64>,
     /// U-3: the publication has been found to run as a set, with guests.
-    pub(in crate::driver) set: Option<crate::driver::set::SetTracker>,
+    pub(in crate::driver) set: Option<SetTracker>,
+}
+
+/// What a process remembers of one set between passes. Losing it is safe.
+#[derive(Debug, Clone, Default)]
+pub struct SetTracker {
+    pub(in crate::driver) tables: BTreeMap<TableName, Tracker>,
+    pub(in crate::driver) memory: Memory,
+    pub(in crate::driver) attempts: Attempts,
 }
 
 impl Tracker {

@@ -23,7 +23,7 @@ use crate::types::limits::{DISPATCH_PERMIT_MS_MAX, REPAIR_REOBSERVE_MS, UNOBSERV
 use crate::types::phase::Phase;
 use crate::types::rule::Rule;
 use crate::types::server_error::error_names;
-use new_table::{NewTableCheck, places};
+use new_table::NewTableCheck;
 
 /// A statement that was sent just before its permit expired is in the queue by then, unless something is wrong.
 const ENTRY_EXPECTED_MS: u64 = DISPATCH_PERMIT_MS_MAX + 1_000;
@@ -151,7 +151,7 @@ impl Repairing {
             Some(Box::new(Repair { nonce: Digest::of_bytes(&tick.random.0), ..batch.repair }));
         let write = Write { record, orders };
         if checks {
-            let places = places(&slot.record.payload.names, &held);
+            let places = repair::places(&slot.record.payload.names, &held);
             return NewTableCheck::begin(pass, slot, places, write, tick);
         }
         write_if_unchanged(pass, &slot, write, Revalidation::Holds, tick)
@@ -210,7 +210,7 @@ pub(super) fn why_abandoned(record: &FullRecord) -> Finding {
     }
     let reverted = record.extension.repair.as_deref().filter(|repair| repair.is_reverted());
     let Some(home) = reverted.and_then(Repair::home) else {
-        return crate::driver::publication::abandoned();
+        return crate::driver::intent::abandoned();
     };
     let message = match record.extension.retention.restores {
         Some(_) => {

@@ -11,8 +11,6 @@ use crate::driver::examination::writers;
 use crate::driver::publication::{Pass, PortAnswer, PortCall, Stage, Then, Tick};
 use crate::observation::members::MembersAnswer;
 use crate::record::FullSlot;
-use crate::strategy::repair::Holding;
-use crate::types::identity::Names;
 use crate::types::rule::Rule;
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -26,15 +24,6 @@ pub(crate) struct NewTableCheck {
     members: MembersAnswer,
     contents: ContentAnswer,
     activity: Option<ActivityAnswer>,
-}
-
-/// Where the members of a repair have the new table.
-pub(in crate::driver) fn places(names: &Names, held: &[Holding]) -> Vec<Place> {
-    Place::all(held.iter().map(|holding| {
-        let (target, aside) = (names.target.as_str(), holding.aside.as_deref().unwrap_or(&names.candidate));
-        let (new, old) = if holding.serves_new { (target, aside) } else { (aside, target) };
-        (&holding.member.server_uuid, new, old)
-    }))
 }
 
 impl NewTableCheck {

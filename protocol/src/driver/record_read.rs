@@ -1,4 +1,4 @@
-//! C-9, C-13, F-2: what a read of the slot by every member means.
+//! Judges what the replicas have answered when each of them read a Keeper record (C-9, C-13, F-2).
 
 use super::Memory;
 use crate::authority::Now;
@@ -30,7 +30,7 @@ pub(crate) struct SlotRead {
 ///
 /// # Errors
 /// The finding that stands against using the slot.
-pub(crate) fn judge(intent: &Intent, read: &AuthorityRead, stale_ms: u64) -> Result<SlotRead, Finding> {
+pub(crate) fn read_record(intent: &Intent, read: &AuthorityRead, stale_ms: u64) -> Result<SlotRead, Finding> {
     let missing = read_failures(&read.failures);
     still_there(intent.root, read)?;
     let Some((server, first)) = read.rows.first() else {
@@ -76,15 +76,15 @@ pub(crate) fn judge(intent: &Intent, read: &AuthorityRead, stale_ms: u64) -> Res
     Ok(SlotRead { slot, server: server.clone(), missing, facades: read.facades.clone() })
 }
 
-/// [`judge`] for a reader that remembers since when the members disagree.
-pub(crate) fn judge_at(
+/// [`read_record`] for a reader that remembers since when the members disagree.
+pub(crate) fn read_record_at(
     intent: &Intent,
     read: &AuthorityRead,
     memory: &mut Memory,
     now: Now,
 ) -> Result<SlotRead, Finding> {
     let since = memory.stale_since.take().unwrap_or(now.boot_ms);
-    judge(intent, read, now.boot_ms.saturating_sub(since)).inspect_err(|finding| {
+    read_record(intent, read, now.boot_ms.saturating_sub(since)).inspect_err(|finding| {
         let lasts = finding.is_about(Rule::C13) || finding.code == ErrorCode::AuthorityLost;
         memory.stale_since = lasts.then_some(since);
     })
@@ -92,7 +92,7 @@ pub(crate) fn judge_at(
 
 /// F-2: whether this read shows that the authority over the intent's operation is lost.
 pub(crate) fn lost_authority(intent: &Intent, read: &AuthorityRead, stale_ms: u64) -> Result<bool, Finding> {
-    match judge(intent, read, stale_ms) {
+    match read_record(intent, read, stale_ms) {
         // A member that did not answer may hold the newer record.
         Ok(found) => found.missing.map_or(Ok(false), Err),
         Err(finding) if finding.code == ErrorCode::AuthorityLost => Ok(true),

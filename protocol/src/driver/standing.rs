@@ -1,4 +1,4 @@
-//! S-2, S-5: what the first record says about another record of a set, and the writes that only a set's decisions make.
+//! Decides what the first record of a set means for another of its records, and which writes follow from that (S-2, S-5).
 
 use crate::authority::Now;
 use crate::record::{Commit, Ending, FullRecord, FullSlot, Membership, SetEnding};

@@ -1,4 +1,6 @@
-//! S-2: an undecided attempt that this process did not begin belongs to a process that has died, or to a second operator.
+//! Decides when to abort a set's undecided attempt that this process did not begin (S-2).
+//!
+//! Such an attempt belongs to a process that has died, or to a second operator.
 //! Aborting it is always safe, but two operators that do so at once may never finish.
 
 use crate::types::canonical::Digest;
@@ -9,8 +11,8 @@ const PATIENCE_MS: [u64; 3] = [0, 5_000, 20_000];
 
 /// What a process remembers of a set's attempts, each named by the fence of its first record.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Attempts {
-    pub(super) own: Option<Digest>,
+pub(in crate::driver) struct Attempts {
+    pub(in crate::driver) own: Option<Digest>,
     /// Another process's attempt, and when this one first read it (monotonic).
     watched: Option<(Digest, u64)>,
     aborted: usize,
@@ -18,7 +20,7 @@ pub(super) struct Attempts {
 
 impl Attempts {
     /// Whether to abort this attempt now. It is counted if so.
-    pub(super) fn aborts(&mut self, attempt: Digest, now_ms: u64) -> bool {
+    pub(in crate::driver) fn aborts(&mut self, attempt: Digest, now_ms: u64) -> bool {
         if self.own == Some(attempt) {
             return true;
         }

@@ -1,6 +1,6 @@
 //! What a reconcile contributes to the audit receipt.
 
-use super::Report;
+use super::report::Report;
 use crate::receipt::{Look, Scene, last_look, words};
 
 impl<'a> Scene<'a> {
