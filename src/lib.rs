@@ -23,5 +23,6 @@ pub mod presentation;
 pub mod receipts;
 mod released;
 mod telemetry;
+mod wait;
 
 pub use released::root::*;

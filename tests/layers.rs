@@ -188,6 +188,7 @@ fn few_shared_files_name_a_variant_of_the_rebuild() {
 fn operator_folders_import_only_earlier_ones() {
     let order = [
         "environment",
+        "wait",
         "api",
         "clickhouse",
         "cluster_access",

@@ -4,13 +4,13 @@ use super::objects::Kind;
 use super::rules::feature::Feature;
 use super::rules::verdict::{Step, Verdict};
 use super::servers::{Found, Servers};
-use super::trial::Bench;
+use super::trial::{Bench, POLL_MS};
+use crate::wait::Wait;
 use std::collections::BTreeSet;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use strum::VariantArray;
 
 const PATIENCE: Duration = Duration::from_secs(90);
-const POLL: Duration = Duration::from_millis(200);
 
 /// A table is dropped only when no object is left that could send a statement for it. A signal does not interrupt this.
 pub(super) async fn remove(bench: &Bench, feature: Feature, namespaces: &BTreeSet<String>) -> Step {
@@ -48,11 +48,11 @@ pub(crate) async fn left_over(servers: &Servers, features: &[Feature]) -> Step<V
 }
 
 async fn delete_objects(bench: &Bench, kind: Kind, namespace: &str, feature: Feature) -> Step {
-    let begun = Instant::now();
+    let mut wait = Wait::every_ms(POLL_MS);
     loop {
         let left = bench.objects.list(kind, namespace, &bench.servers.database, &feature.tables()).await?;
         let Some((object, status)) = left.first() else { return Ok(()) };
-        if status.is_stuck() || begun.elapsed() > PATIENCE.min(bench.timeout) {
+        if status.is_stuck() || wait.elapsed() > PATIENCE.min(bench.timeout) {
             return Err(Verdict::unknown(format!(
                 "the operator has not let {} go: {}. Resolve it as docs/operations/recovery.md says, and run certify again",
                 object.shown,
@@ -62,6 +62,6 @@ async fn delete_objects(bench: &Bench, kind: Kind, namespace: &str, feature: Fea
         for (object, _) in &left {
             object.delete().await?;
         }
-        tokio::time::sleep(POLL).await;
+        wait.pause().await;
     }
 }

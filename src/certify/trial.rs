@@ -7,6 +7,7 @@ use super::rules::status::Status;
 use super::rules::verdict::{Difference, Step, Verdict};
 use super::servers::Servers;
 use crate::loader::{Candidate, Design, Field, Query, Route, Target};
+use crate::wait::Wait;
 use publication_protocol::sql::quoting::literal;
 use publication_protocol::types::identity::CANDIDATE_INFIX;
 use serde_json::{Value, json};
@@ -14,7 +15,7 @@ use std::cell::OnceCell;
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
-const POLL: Duration = Duration::from_millis(200);
+pub(super) const POLL_MS: u64 = 200;
 /// The operator writes a first status within this time, if it runs.
 const FIRST_STATUS: Duration = Duration::from_secs(60);
 /// A replica fetches an inserted row within this time.
@@ -40,7 +41,7 @@ impl Bench {
     }
 
     pub(super) async fn pause(&self) -> Step {
-        sleep(POLL).await;
+        Wait::every_ms(POLL_MS).pause().await;
         self.goes_on()
     }
 }

@@ -13,19 +13,19 @@ use crate::api::{
     PublicationPruneStatus,
 };
 use crate::presentation::text::{columns, screen, size};
+use crate::wait::Wait;
 use kube::Api;
 use kube::api::{DeleteParams, PostParams};
 use serde::Serialize;
 use std::io::stdout;
 use std::process::ExitCode;
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
 
 pub(super) const EXIT_CODES: &str = "Exit code: 0 listed or dropped, 1 not confirmed or a confirmed table was kept, 2 not finished yet, 3 could not tell. See docs/guides/publishing.md.";
 
 /// How long the operator may take to begin, and then to answer for one more table.
 const PATIENCE: (Duration, Duration) = (Duration::from_secs(30), Duration::from_secs(300));
-const POLL: Duration = Duration::from_millis(200);
+const POLL_MS: u64 = 200;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
@@ -149,18 +149,20 @@ async fn ask(
 }
 
 async fn answered(api: &Api<PublicationPrune>, name: &str) -> Result<PublicationPruneStatus, Failure> {
-    let (mut known, mut until) = (None, Instant::now() + PATIENCE.0);
+    let (mut known, mut wait) = (None, Wait::every_ms(POLL_MS));
     loop {
         match api.get(name).await?.status {
             Some(status) if status.completion_time.is_some() => return Ok(status),
-            status if status != known => (known, until) = (status, Instant::now() + PATIENCE.1),
-            _ if Instant::now() < until => sleep(POLL).await,
-            None => {
+            status if status != known => (known, wait) = (status, Wait::every_ms(POLL_MS)),
+            None if wait.times_out(PATIENCE.0).await => {
                 return Err(
                     "the operator is stopped, busy or too old, or may not watch PublicationPrunes".into()
                 );
             }
-            Some(_) => return Err("the operator did not finish in time. Run the command again".into()),
+            Some(_) if wait.times_out(PATIENCE.1).await => {
+                return Err("the operator did not finish in time. Run the command again".into());
+            }
+            _ => {}
         }
     }
 }

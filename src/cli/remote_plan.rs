@@ -5,18 +5,17 @@ use crate::api::{
 };
 use crate::cluster_access::credentials::connect_as_caller;
 use crate::planner::{Answer, said, time_limit};
+use crate::wait::Wait;
 use kube::api::{DeleteParams, PostParams};
 use kube::{Api, Client};
 use publication_protocol::types::code::ErrorCode;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::time::Duration;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 /// For one request to the API server, and for the operator to begin.
 const PATIENCE: Duration = Duration::from_secs(10);
-const POLL_FIRST: Duration = Duration::from_millis(20);
-const POLL_MAX: Duration = Duration::from_secs(1);
 
 /// Whether the caller lacks the right to read the manifest's PublicationCluster or its Secret.
 pub(super) async fn is_denied(client: &Client, namespace: &str, manifest: &Value) -> bool {
@@ -76,12 +75,11 @@ async fn until(
     name: &str,
     holds: impl Fn(&PublicationPlanStatus) -> bool,
 ) -> Result<PublicationPlanStatus, String> {
-    let mut pause = POLL_FIRST;
+    let mut wait = Wait::every_ms(20).slowing_to(Duration::from_secs(1));
     loop {
         if let Some(status) = api.get(name).await.map_err(|error| said(&error))?.status.filter(&holds) {
             return Ok(status);
         }
-        sleep(pause).await;
-        pause = (pause * 5 / 4).min(POLL_MAX);
+        wait.pause().await;
     }
 }

@@ -8,17 +8,17 @@ use super::side::Side;
 use super::site::Site;
 use crate::loader::Backlog;
 use crate::loader::Error::Refused;
+use crate::wait::Wait;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::literal;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// A materialized view may write to a Distributed table, which leads to a local one.
 const HOPS_MAX: usize = 3;
 /// How long a replica may take to fetch the rows that its others had at the start.
 const CATCH_UP: Duration = Duration::from_secs(10);
-const POLL: Duration = Duration::from_millis(200);
 
 /// A table on one server.
 #[derive(Clone)]
@@ -213,7 +213,7 @@ impl<'a> Located<'a> {
             .into_iter()
             .map(|table| Backlog::select(&TableName { database: database.clone(), table: table.clone() }));
         let select = Vec::from_iter(selects).join(" UNION ALL ");
-        let (begun, first) = (Instant::now(), self.cluster.ask::<Backlog>(&select).await?);
+        let (mut wait, first) = (Wait::every_ms(200), self.cluster.ask::<Backlog>(&select).await?);
         let mut before = first.clone();
         loop {
             let now = self.cluster.ask::<Backlog>(&select).await?;
@@ -232,11 +232,10 @@ impl<'a> Located<'a> {
                     now.read_only == 0 && !before.lacks_rows_of(first) && !now.lacks_rows_of(first);
                 all.insert(server.id, (now.clone(), is_current));
             }
-            if is_enough(&all) || begun.elapsed() > CATCH_UP {
+            if is_enough(&all) || wait.times_out(CATCH_UP).await {
                 return Ok(all);
             }
             before = now;
-            tokio::time::sleep(POLL).await;
         }
     }
 }

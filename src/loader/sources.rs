@@ -3,12 +3,13 @@
 use super::backlog::Backlog;
 use super::target::{Replica, groups, replicas};
 use super::{Error, Query, Result, Session, Target};
+use crate::wait::Wait;
 use publication_protocol::sql::engine::Engine;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::literal;
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// Engines and table functions that read tables which the query does not name.
 const OPAQUE: &[&str] = &[
@@ -21,7 +22,6 @@ const OPAQUE: &[&str] = &[
     "remote",
     "remoteSecure",
 ];
-const POLL: Duration = Duration::from_millis(250);
 
 #[derive(Default)]
 pub(crate) struct Sources {
@@ -95,7 +95,7 @@ impl Sources {
         limit: Duration,
         tell: fn(&str),
     ) -> Result<()> {
-        let begun = Instant::now();
+        let mut wait = Wait::every_ms(250);
         for (table, cluster) in self.tables.clone() {
             let shown = format!("{}.{}", table.database, table.table);
             let (mut first, mut pulled, mut told) = (BTreeMap::new(), false, false);
@@ -115,7 +115,7 @@ impl Sources {
                     }
                     continue;
                 };
-                if begun.elapsed() > limit {
+                if wait.elapsed() > limit {
                     return Err(Error::Unavailable(format!(
                         "{shown} on {host} still lacks rows that its other replicas have, after {} s. See system.replication_queue there",
                         limit.as_secs()
@@ -124,7 +124,7 @@ impl Sources {
                 if !std::mem::replace(&mut told, true) {
                     tell(&format!("Waiting for {shown} to catch up on {host}."));
                 }
-                tokio::time::sleep(POLL).await;
+                wait.pause().await;
             }
         }
         Ok(())

@@ -4,9 +4,7 @@ use super::report::{Report, Verdict};
 use crate::presentation::note::{Level, Note};
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::rule::Rule;
-use std::time::Duration;
 
-pub(super) const PAUSE: Duration = Duration::from_millis(250);
 const LOOKS_MAX: usize = 12;
 
 /// The looks at one candidate.

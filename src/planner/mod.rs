@@ -19,6 +19,7 @@ pub(crate) use gather::{Look, said};
 use crate::api::{ExtendedPublication, PlanMode};
 use crate::presentation::audit::{AuditView, Audited};
 use crate::presentation::note::Level;
+use crate::wait::Wait;
 use assemble::{Wanted, assemble_sharded, unreadable};
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::Finding;
@@ -126,7 +127,7 @@ async fn planned(
     object: &ExtendedPublication,
     set: &[ExtendedPublication],
 ) -> Audited<ShardedReport> {
-    let mut looks = before_load::Looks::default();
+    let (mut looks, mut wait) = (before_load::Looks::default(), Wait::every_ms(250));
     loop {
         let (seen, examined) = gather::gather(look, object.clone(), set).await;
         let (wanted, audit) = examined.unwrap_or_default();
@@ -134,7 +135,7 @@ async fn planned(
         if look.mode != PlanMode::BeforeLoad || looks.settle(&mut report.report) {
             return Audited { report, audit };
         }
-        tokio::time::sleep(before_load::PAUSE).await;
+        wait.pause().await;
     }
 }
 

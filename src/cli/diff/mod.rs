@@ -7,18 +7,16 @@ use super::display::changes::seconds;
 use super::exit::{self, COULD_NOT_TELL, REFUSED, usage_error};
 use super::failure::Stop;
 use super::output::{Format, note, tell};
-use super::publish::{Connection, Line, Login, draw};
+use super::publish::{Connection, Login, redraw};
 use crate::diff::{self, Filter, Options, Pair, Reach, Report, Site, Subject, Verdict};
 use crate::loader::{Error, Session};
+use crate::wait::Wait;
 use clap::ValueHint;
 use futures::future::OptionFuture;
 use publication_protocol::types::text::printable;
 use std::cell::RefCell;
-use std::convert::Infallible;
-use std::io::IsTerminal;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use std::time::{Duration, Instant};
 
 pub(super) use screen::table as difference;
 pub(super) use subject::{Name, written};
@@ -27,7 +25,6 @@ pub(super) const EXIT_CODES: &str =
     "Exit code: 0 equal, 1 different, 3 could not tell. See docs/guides/diff.md.";
 pub(super) const OTHER: &str = "The other cluster, which is the left side";
 const SHOWN_BY_DEFAULT: u16 = 10;
-const TICK: Duration = Duration::from_secs(1);
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
@@ -197,26 +194,18 @@ async fn compare(
         report = diff::run(Pair { left: sites[0], right: &own }, subject, &options, &begins) => Ok(report),
         // The servers end the reads when their connections close.
         Ok(()) = tokio::signal::ctrl_c() => Err(Error::Unavailable("interrupted".to_owned())),
-        never = show_progress(&sites, &step) => match never {},
+        never = redraw(1_000, async |wait| progress(&sites, &step, wait).await) => match never {},
     }
 }
 
-/// Runs until it is dropped. Without a terminal it asks nothing and prints nothing.
-async fn show_progress(sites: &[&Site], step: &RefCell<String>) -> Infallible {
-    if !std::io::stderr().is_terminal() {
-        return std::future::pending().await;
-    }
-    let (_line, begun) = (Line, Instant::now());
-    loop {
-        tokio::time::sleep(TICK).await;
-        let each = futures::future::join_all(sites.iter().map(|site| site.progress())).await;
-        let (read, all) = each.into_iter().flatten().fold((0, 0), |sum, one| (sum.0 + one.0, sum.1 + one.1));
-        let percent = read.saturating_mul(100).checked_div(all).map(|it| format!(", {}%", it.min(100)));
-        draw(&format!(
-            "{:>9}  {}{}",
-            seconds(begun.elapsed()),
-            printable(&step.borrow(), 60),
-            percent.unwrap_or_default()
-        ));
-    }
+async fn progress(sites: &[&Site], step: &RefCell<String>, wait: &Wait) -> String {
+    let each = futures::future::join_all(sites.iter().map(|site| site.progress())).await;
+    let (read, all) = each.into_iter().flatten().fold((0, 0), |sum, one| (sum.0 + one.0, sum.1 + one.1));
+    let percent = read.saturating_mul(100).checked_div(all).map(|it| format!(", {}%", it.min(100)));
+    format!(
+        "{:>9}  {}{}",
+        seconds(wait.elapsed()),
+        printable(&step.borrow(), 60),
+        percent.unwrap_or_default()
+    )
 }

@@ -9,6 +9,7 @@ use crate::clickhouse::sql::{Scratch, ScratchStep};
 use crate::clickhouse::{BootstrapOutcome, Connection, DistributedDdl};
 use crate::environment::System;
 use crate::presentation::note::{Level, Note};
+use crate::wait::Wait;
 use publication_protocol::authority::{Mutation, MutationOutcome, Predicate};
 use publication_protocol::driver::ports::Environment;
 use publication_protocol::observation::inventory::{Inventory, Member};
@@ -18,13 +19,12 @@ use publication_protocol::types::canonical::{Canonical, Digest};
 use publication_protocol::types::identity::{Action, CorrelationToken};
 use publication_protocol::types::server_error::TIMEOUT_EXCEEDED;
 use std::sync::Arc;
-use std::time::Duration;
 
 /// How often a statement's entry, or a row, is looked for, and how far apart.
 const LOOKS_MAX: u32 = 40;
 /// A statement that was refused leaves no entry, as a rule.
 const LOOKS_REFUSED_MAX: u32 = 4;
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+const LOOK_EVERY_MS: u64 = 250;
 
 const MAP: &str = "self-test: KeeperMap";
 const EXCHANGE: &str = "self-test: EXCHANGE";
@@ -154,13 +154,13 @@ impl Run<'_> {
 
     /// C-13: reads may lag, so they are repeated within bounds.
     async fn all_read(&self, phase: &str, version: i64) -> Result<(), Problem> {
-        let mut rows = Vec::new();
+        let (mut rows, mut wait) = (Vec::new(), Wait::every_ms(LOOK_EVERY_MS));
         for _ in 0..LOOKS_MAX {
             rows = self.tables.rows(KEY).await;
             if rows.iter().all(|(_, row)| *row == Ok(Some((phase.to_owned(), version)))) {
                 return Ok(());
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            wait.pause().await;
         }
         let each = rows.iter().map(|(endpoint, row)| match row {
             Ok(Some((phase, version))) => format!("{endpoint}: {phase} at version {version}"),
@@ -248,7 +248,7 @@ impl Run<'_> {
         };
         let statement = self.tables.scratch().statement(step);
         let sought = Sought { token, statement: &statement, bound: None, inventory: self.inventory };
-        let mut last = String::new();
+        let (mut last, mut wait) = (String::new(), Wait::every_ms(LOOK_EVERY_MS));
         for _ in 0..if refused.is_some() { LOOKS_REFUSED_MAX } else { LOOKS_MAX } {
             let rows = self.ddl.control_entry(token).await;
             last = match rows.map(|rows| view(&rows, sought)) {
@@ -273,7 +273,7 @@ impl Run<'_> {
                 }
                 Err(failure) => format!("cannot read the DDL queue ({failure:?})"),
             };
-            tokio::time::sleep(LOOK_EVERY).await;
+            wait.pause().await;
         }
         Err(match refused {
             Some(code) => (Level::Block, format!("refused with code {code}; {last}")),

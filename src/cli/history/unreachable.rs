@@ -9,12 +9,12 @@ use crate::cli::failure::Stop;
 use crate::cli::output::note;
 use crate::cli::submit::Submission;
 use crate::cli::target::Table;
+use crate::wait::Wait;
 use kube::api::PostParams;
 use kube::{Api, ResourceExt};
 use publication_protocol::types::rule::Rule;
 use std::time::Duration;
 
-const POLL: Duration = Duration::from_millis(500);
 /// How long a resumed rollback may stay Blocked after its verdict, before the command shows it as it is.
 const UNBLOCKS_WITHIN: Duration = Duration::from_secs(60);
 
@@ -40,10 +40,10 @@ impl<'a> Verdicts<'a> {
 
     /// Like [`Submission::follow`], but it also succeeds when only absent replicas lack the restored table.
     pub(super) async fn follow(mut self, object: &ClusterPublication) -> Result<u8, Stop> {
-        let (submission, name) = (self.submission, object.name_any());
+        let (submission, name, mut wait) = (self.submission, object.name_any(), Wait::every_ms(500));
         let unblocked = async {
             while self.attend(&name).await?.is_some_and(|outcome| outcome == Outcome::Blocked) {
-                tokio::time::sleep(POLL).await;
+                wait.pause().await;
             }
             Ok(())
         };
@@ -55,7 +55,7 @@ impl<'a> Verdicts<'a> {
                 if let Err(Stop::Refused(why)) = self.attend(&name).await {
                     return Stop::Refused(why);
                 }
-                tokio::time::sleep(POLL).await;
+                wait.pause().await;
             }
         };
         let code = tokio::select! {

@@ -6,12 +6,11 @@ pub(super) mod status;
 use super::failure::Failure;
 use super::named::{may_be_a_table, odd_character};
 use crate::api::TablePlacement;
+use crate::wait::Wait;
 use kube::api::ListParams;
 use kube::{Api, ResourceExt};
-use std::time::Duration;
 
 /// A transition writes its status about this often.
-const POLL: Duration = Duration::from_millis(250);
 
 /// The name in `tableplacement/NAME`, as kubectl prints and takes it.
 pub(super) fn named(argument: &str) -> Option<&str> {
@@ -53,11 +52,12 @@ async fn until<T>(
     name: &str,
     mut look: impl FnMut(&TablePlacement) -> Result<Option<T>, Failure>,
 ) -> Result<T, Failure> {
+    let mut wait = Wait::every_ms(250);
     loop {
         if let Some(found) = look(&get(api, name).await?)? {
             return Ok(found);
         }
-        tokio::time::sleep(POLL).await;
+        wait.pause().await;
     }
 }
 

@@ -15,7 +15,7 @@ pub(super) use crate::api::size::bytes;
 pub(super) use checks::{CHECKS, Checks};
 pub(super) use connection::{Connection, Login};
 pub(super) use platform::Place;
-pub(super) use progress::{Line, draw};
+pub(super) use progress::{Line, draw, redraw};
 pub(super) use table::adjust;
 
 use super::exit::{self, BLOCKED, usage_error};

@@ -1,13 +1,11 @@
-//! One line on a terminal that shows how far a load has come.
+//! Shows in one line on a terminal how far a load, or other long work, has come.
 
 use crate::cli::display::changes::seconds;
 use crate::cli::output::CLEAR_LINE;
 use crate::loader::{Candidate, Progress, Upload};
+use crate::wait::Wait;
 use std::convert::Infallible;
 use std::io::{IsTerminal, Write};
-use std::time::{Duration, Instant};
-
-const TICK: Duration = Duration::from_millis(500);
 
 /// Removes the line, however the load ends.
 pub(in crate::cli) struct Line;
@@ -19,19 +17,26 @@ impl Drop for Line {
 }
 
 /// Runs until it is dropped. Without a terminal it asks nothing and prints nothing.
-pub(super) async fn show(candidate: &Candidate<'_>, upload: Option<&Upload>) -> Infallible {
+pub(in crate::cli) async fn redraw(every_ms: u64, text: impl AsyncFn(&Wait) -> String) -> Infallible {
     if !std::io::stderr().is_terminal() {
         return std::future::pending().await;
     }
-    let (_line, begun) = (Line, Instant::now());
+    let (_line, mut wait) = (Line, Wait::every_ms(every_ms));
     loop {
-        tokio::time::sleep(TICK).await;
+        wait.pause().await;
+        draw(&text(&wait).await);
+    }
+}
+
+pub(super) async fn show(candidate: &Candidate<'_>, upload: Option<&Upload>) -> Infallible {
+    let line = async |wait: &Wait| {
         let read = match upload {
             Some(upload) => bar(upload.progress()),
             None => candidate.progress().await.map(|progress| describe(&progress)).unwrap_or_default(),
         };
-        draw(&format!("  {}{read}", seconds(begun.elapsed())));
-    }
+        format!("  {}{read}", seconds(wait.elapsed()))
+    };
+    redraw(500, line).await
 }
 
 fn describe(progress: &Progress) -> String {

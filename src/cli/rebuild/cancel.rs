@@ -1,6 +1,6 @@
 //! Deletes a TableRebuild, and drops its candidate if that is certain to be unused.
 
-use super::follow::POLL;
+use super::follow::POLL_MS;
 use super::subject::Subject;
 use crate::api::{ExtendedPublication, TableRebuild};
 use crate::cli::exit::NOT_FINISHED;
@@ -10,9 +10,10 @@ use crate::cli::printed::shell_word;
 use crate::cluster_access::rebuild::{candidate, flow, publication};
 use crate::kubernetes::result::is_restored;
 use crate::loader::{Candidate, Route};
+use crate::wait::Wait;
 use kube::ResourceExt;
 use kube::api::{DeleteParams, Preconditions};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// The UUIDs of the candidate that this command has created. After an EXCHANGE its name holds a table with another.
 pub(super) const UUIDS_ANNOTATION: &str = "clickhouse.dpone.dev/candidate-uuids";
@@ -36,12 +37,12 @@ pub(super) async fn cancel(subject: &Subject<'_>, object: &TableRebuild) -> Resu
         deleted => drop(deleted?),
     }
     let gone = async {
-        let begun = Instant::now();
+        let mut wait = Wait::every_ms(POLL_MS);
         while subject.again(object).await?.is_some() {
-            if begun.elapsed() > subject.args.timeout.filter(|_| subject.args.cancel).unwrap_or(PATIENCE) {
+            if wait.times_out(subject.args.timeout.filter(|_| subject.args.cancel).unwrap_or(PATIENCE)).await
+            {
                 return Ok(false);
             }
-            tokio::time::sleep(POLL).await;
         }
         Ok::<_, Stop>(true)
     };
@@ -90,7 +91,7 @@ pub(super) async fn cancel(subject: &Subject<'_>, object: &TableRebuild) -> Resu
 async fn drop_candidate(subject: &Subject<'_>, object: &TableRebuild) -> Result<bool, Stop> {
     let doubt = |why: &str| Stop::Unknown(why.to_owned());
     let api = subject.kube.api::<ExtendedPublication>();
-    let (name, begun) = (publication(object).name_any(), Instant::now());
+    let (name, mut wait) = (publication(object).name_any(), Wait::every_ms(POLL_MS));
     let failed = loop {
         match api.get_opt(&name).await? {
             None => break None,
@@ -98,10 +99,10 @@ async fn drop_candidate(subject: &Subject<'_>, object: &TableRebuild) -> Result<
             Some(it) if !crate::cli::target::published(std::slice::from_ref(&it)).is_empty() => {
                 return Ok(false);
             }
-            Some(it) if it.is_finished() || begun.elapsed() > PATIENCE => {
+            Some(it) if it.is_finished() || wait.times_out(PATIENCE).await => {
                 return Err(doubt(&format!("ClusterPublication {name} may have switched the tables")));
             }
-            Some(_) => tokio::time::sleep(POLL).await,
+            Some(_) => {}
         }
     };
     // The operator has dropped a candidate that it had created.

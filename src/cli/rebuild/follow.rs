@@ -16,6 +16,7 @@ use crate::cli::target::{Table, has_ended};
 use crate::cluster_access::rebuild::candidate;
 use crate::kubernetes::result::is_restored;
 use crate::presentation::text::screen;
+use crate::wait::Wait;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt;
 use publication_protocol::sql::quoting::identifier;
@@ -26,7 +27,7 @@ use std::collections::BTreeSet;
 use std::io::IsTerminal;
 use std::time::{Duration, Instant};
 
-pub(super) const POLL: Duration = Duration::from_millis(300);
+pub(super) const POLL_MS: u64 = 300;
 /// How often a log gets a line of progress.
 const LOG_EVERY: Duration = Duration::from_secs(30);
 /// How long the API server may stay away.
@@ -217,7 +218,7 @@ async fn watch(subject: &Subject<'_>, object: &mut TableRebuild) -> Result<(), S
     let line = std::io::stderr().is_terminal().then(|| Line);
     let (begun, mut said, mut logged, mut answered) =
         (Instant::now(), String::new(), Instant::now(), Instant::now());
-    let mut silent_since = Some(begun);
+    let (mut silent_since, mut wait) = (Some(begun), Wait::every_ms(POLL_MS));
     loop {
         if silent_since.take_if(|it| it.elapsed() > SILENCE).is_some()
             && let Some(advice) = how_to_lift(object)
@@ -241,7 +242,7 @@ async fn watch(subject: &Subject<'_>, object: &mut TableRebuild) -> Result<(), S
                 draw(&format!("{:>9}  {figures}", seconds(begun.elapsed())));
             }
         }
-        tokio::time::sleep(POLL).await;
+        wait.pause().await;
         match subject.again(object).await {
             Ok(Some(now)) => {
                 answered = Instant::now();

@@ -1,7 +1,7 @@
 //! `rebuild --lift` ends a pause, and `--abandon` the whole rebuild. Both follow the operator's own rules, from the Keeper record
 //! alone (Y-7).
 
-use super::follow::POLL;
+use super::follow::POLL_MS;
 use super::subject::Subject;
 use crate::api::TableRebuild;
 use crate::cli::exit::NOT_FINISHED;
@@ -14,6 +14,7 @@ use crate::cluster_access::credentials::deadlines;
 use crate::cluster_access::rebuild::{from_record, stored};
 use crate::environment::{System, now};
 use crate::presentation::text::screen;
+use crate::wait::Wait;
 use k8s_openapi::api::core::v1::Namespace;
 use kube::{Api, ResourceExt};
 use publication_protocol::driver::End;
@@ -31,7 +32,7 @@ use publication_protocol::types::finding::Finding;
 use publication_protocol::types::identity::{CANDIDATE_INFIX, Names, RootId};
 use serde_json::json;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 const PATIENCE: Duration = Duration::from_secs(300);
 
@@ -59,7 +60,7 @@ pub(super) async fn lift(subject: &Subject<'_>) -> Result<u8, Stop> {
     let (servers, request) =
         (Servers::new(Arc::clone(&cluster.connection)), from_record(&record, slot.root, wish));
     let (mut memory, mut remembered) = (Memory::default(), Remembered::default());
-    let (begun, mut said) = (Instant::now(), String::new());
+    let (mut wait, mut said) = (Wait::every_ms(POLL_MS), String::new());
     loop {
         let report = pass(&servers, &request, &mut memory).await;
         let stage = memory.view.record.as_ref().map(|record| record.stage);
@@ -77,13 +78,12 @@ pub(super) async fn lift(subject: &Subject<'_>) -> Result<u8, Stop> {
             note(&format!("  {why}"));
             said = why;
         }
-        if begun.elapsed() > subject.args.timeout.unwrap_or(PATIENCE) {
+        if wait.times_out(subject.args.timeout.unwrap_or(PATIENCE)).await {
             note(
                 "Inserts may still be paused on some replica. Remove the cause above, and run the command again.",
             );
             return Ok(NOT_FINISHED);
         }
-        tokio::time::sleep(POLL).await;
     }
     let ask = SnapshotRequest::without_parts(&record.names, Vec::new());
     let snapshot = servers.snapshot(&ask).await;

@@ -1,7 +1,7 @@
 //! A new rebuild: creates a suspended TableRebuild, shows what the operator has found, and asks.
 
 use super::cancel::{cancel, only};
-use super::follow::{POLL, current, is_suspended, is_unchanged, problem};
+use super::follow::{POLL_MS, current, is_suspended, is_unchanged, problem};
 use super::subject::Subject;
 use super::{candidate, figures, has_ended, migration, spec};
 use crate::api::{Check, Rebalance, RebuildDefinition, TableRebuild, TableRebuildSpec, TableRebuildStatus};
@@ -10,12 +10,13 @@ use crate::cli::failure::Stop;
 use crate::cli::output::note;
 use crate::cli::submit::labelled;
 use crate::cluster_access::rebuild::flow;
+use crate::wait::Wait;
 use kube::ResourceExt;
 use publication_protocol::record::rebuild::Flow;
 use publication_protocol::types::canonical::Canonical;
 use serde_json::{Value, json};
 use std::io::stderr;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// How long the operator may take to begin, and to finish its checks.
 const PATIENCE: (Duration, Duration) = (Duration::from_secs(30), Duration::from_secs(120));
@@ -181,7 +182,7 @@ pub(super) async fn wait_for_filter(subject: &Subject<'_>, object: &TableRebuild
 
 /// The status once the operator has found nothing against the rebuild, nor against its publication.
 async fn checked(subject: &Subject<'_>, object: &TableRebuild) -> Result<TableRebuildStatus, Stop> {
-    let begun = Instant::now();
+    let mut wait = Wait::every_ms(POLL_MS);
     loop {
         let now = subject
             .again(object)
@@ -217,17 +218,17 @@ async fn checked(subject: &Subject<'_>, object: &TableRebuild) -> Result<TableRe
                     problem(status)
                 )));
             }
-            Some(status) if begun.elapsed() > PATIENCE.1 => {
+            Some(status) if wait.times_out(PATIENCE.1).await => {
                 return Err(Stop::Unknown(format!(
                     "the operator could not check the rebuild: {}",
                     problem(status)
                 )));
             }
-            None if begun.elapsed() > PATIENCE.0 => {
+            None if wait.times_out(PATIENCE.0).await => {
                 let why = "the operator is stopped, busy or too old, or may not watch TableRebuilds";
                 return Err(Stop::Unknown(why.to_owned()));
             }
-            _ => tokio::time::sleep(POLL).await,
+            _ => {}
         }
     }
 }

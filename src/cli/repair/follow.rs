@@ -11,13 +11,13 @@ use crate::cli::output::note;
 use crate::cluster_access::owner;
 use crate::cluster_access::repair::repair_status;
 use crate::presentation::text::causes;
+use crate::wait::Wait;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::{Api, ResourceExt};
 use publication_protocol::record::{Direction, Ending, Slot};
 use publication_protocol::types::phase::Phase;
 use std::time::{Duration, Instant};
 
-const POLL: Duration = Duration::from_millis(500);
 /// How long the publication gets to show an end that the record has already.
 const STATUS_WITHIN: Duration = Duration::from_secs(10);
 
@@ -48,7 +48,7 @@ pub(super) async fn follow(
     let direction = args.direction();
     let mut following =
         Following { subject, before, verdict, direction, applied: false, ended_at: None, kept_as: None };
-    let mut last = "the operator has not answered".to_owned();
+    let (mut last, mut wait) = ("the operator has not answered".to_owned(), Wait::every_ms(500));
     let to_the_end = async {
         loop {
             let now = match following.look().await {
@@ -60,7 +60,7 @@ pub(super) async fn follow(
                 note(&format!("  {now}"));
                 last = now;
             }
-            tokio::time::sleep(POLL).await;
+            wait.pause().await;
         }
     };
     let end = tokio::time::timeout(args.timeout, to_the_end).await;

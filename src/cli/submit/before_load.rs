@@ -15,11 +15,12 @@ use crate::planner::report::Verdict;
 use crate::planner::{Answer, ReportedFinding};
 use crate::presentation::note::Level;
 use crate::presentation::pages;
+use crate::wait::Wait;
 use publication_protocol::types::cause::FindingCause;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::rule::Rule;
 use serde_json::Value;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 const REPLICATION_WAIT: Duration = Duration::from_secs(600);
 
@@ -68,7 +69,7 @@ impl Submission<'_> {
             return Ok(());
         }
         let manifest = self.manifest(spec);
-        let until = Instant::now() + self.options.timeout.unwrap_or(REPLICATION_WAIT);
+        let (mut wait, limit) = (Wait::every_ms(1_000), self.options.timeout.unwrap_or(REPLICATION_WAIT));
         let tables = Vec::from_iter(to_alter.iter().map(|it| it.table.as_str())).join(", ");
         loop {
             let asked = async { Ok(ask(self.client(), self.namespace(), &manifest, PlanMode::Full).await) };
@@ -93,10 +94,9 @@ impl Submission<'_> {
             let is_fetching = answer
                 .findings()
                 .any(|it| it.is(ErrorCode::CandidateNotConverged) || it.is(ErrorCode::RowCountMismatch));
-            if !is_fetching || Instant::now() >= until {
+            if !is_fetching || wait.times_out(limit).await {
                 return Ok(());
             }
-            tokio::time::sleep(Duration::from_secs(1)).await;
         }
     }
 

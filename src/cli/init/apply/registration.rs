@@ -9,14 +9,14 @@ use crate::cli::init::render;
 use crate::cli::init::setup::Setup;
 use crate::cli::output::put;
 use crate::presentation::text::screen;
+use crate::wait::Wait;
 use kube::Api;
 use kube::api::ListParams;
 use serde_json::{Value, json};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// The operator looks at a refused cluster again within a minute.
 const READY_WITHIN: Duration = Duration::from_secs(180);
-const POLL: Duration = Duration::from_millis(500);
 
 fn api(home: &Home) -> Api<PublicationCluster> {
     Api::namespaced(home.client.clone(), &home.namespace)
@@ -117,8 +117,8 @@ fn accept_views(cluster: &mut Object) {
 
 /// Waits for `Ready`, and prints each reason that the operator gives meanwhile.
 pub(super) async fn becomes_ready(home: &Home, name: &str) -> Result<bool, Failure> {
-    let (begun, mut said) = (Instant::now(), String::new());
-    while begun.elapsed() < READY_WITHIN {
+    let (mut wait, mut said) = (Wait::every_ms(500), String::new());
+    while wait.elapsed() < READY_WITHIN {
         let cluster = api(home).get(name).await?;
         let ready = cluster.status.iter().flat_map(|status| &status.conditions).find(|it| {
             it.type_ == ConditionType::Ready.as_str() && it.observed_generation == cluster.metadata.generation
@@ -131,7 +131,7 @@ pub(super) async fn becomes_ready(home: &Home, name: &str) -> Result<bool, Failu
             }
             _ => {}
         }
-        tokio::time::sleep(POLL).await;
+        wait.pause().await;
     }
     Ok(false)
 }
