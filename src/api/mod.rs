@@ -9,6 +9,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::CustomResourceExt;
 use publication_protocol::types::canonical::Canonical;
 
+pub(crate) mod combinations;
 mod extended;
 mod lifecycle;
 pub mod manifests;

@@ -1,9 +1,9 @@
-//! `plan -f` of a TableRebuild: what there is to copy, the writers, and the first objection.
+//! Previews a TableRebuild for `plan -f`: what there is to copy, the writers, and the first objection.
 
 use super::gather::{Look, said, unread};
 use super::manifest::{self, object_names};
 use super::{Answer, report::Verdict};
-use crate::api::{ExtendedCluster, TableRebuild};
+use crate::api::{ExtendedCluster, TableRebuild, combinations};
 use crate::clickhouse::rebuild::Servers;
 use crate::cluster_access::credentials::{Asker, connect, connect_as_caller};
 use crate::cluster_access::{no_cluster, rebuild};
@@ -13,7 +13,6 @@ use kube::{Api, ResourceExt};
 use publication_protocol::driver::rebuild::{View, plan};
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::Finding;
-use publication_protocol::types::rule::Rule;
 use serde::Serialize;
 use serde_json::Value;
 use std::sync::Arc;
@@ -81,32 +80,7 @@ fn parse(value: &Value, namespace: Option<String>) -> Result<TableRebuild, Findi
     object.metadata.namespace = namespace;
     let cluster = &object.spec.cluster_ref;
     object_names(&object.metadata, &cluster.name, cluster.namespace.as_deref())?;
-    let spec = &object.spec;
-    let changes_rows = spec.backfill.is_some() || spec.rebalance.is_some() || spec.filter.is_some();
-    let changes_columns =
-        spec.definition.is_some() || !spec.columns.is_empty() || !spec.drop_columns.is_empty();
-    if spec.replicate.is_some() && (changes_rows || changes_columns) {
-        let message = "replicate: nothing else changes; leave out definition, columns, dropColumns, where, backfill and rebalance";
-        return Err(Rule::Y21.blocks(ErrorCode::SpecInvalid, message));
-    }
-    let is_implied = spec.candidate.is_none() && (changes_rows || spec.replicate.is_some());
-    if spec.candidate.is_some() == spec.definition.is_some() && !is_implied {
-        let message = "definition: give either definition, or a candidate that you have created";
-        return Err(Rule::Y16.blocks(ErrorCode::SpecInvalid, message));
-    }
-    if let Some(it) = spec.definition.as_ref().filter(|it| it.sql.is_some())
-        && (it.order_by.is_some() || it.partition_by.is_some() || it.engine.is_some())
-    {
-        let message = "definition: sql describes the whole table; leave out orderBy, partitionBy and engine";
-        return Err(Rule::Y16.blocks(ErrorCode::SpecInvalid, message));
-    }
-    if spec.filter.is_some() && spec.rebalance.is_some() {
-        let message = "where: a rebalance moves every row; filter the rows with a rebuild of its own";
-        return Err(Rule::Y18.blocks(ErrorCode::SpecInvalid, message));
-    }
-    if spec.max_threads.is_some_and(|threads| !(1..=1024).contains(&threads)) {
-        return Err(Rule::Y1.blocks(ErrorCode::SpecInvalid, "maxThreads: give 1 to 1024"));
-    }
+    combinations::check(&object.spec)?;
     Ok(object)
 }
 

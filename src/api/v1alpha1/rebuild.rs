@@ -230,7 +230,7 @@ pub(crate) enum Cutover {
 /// switch, a query can count moved rows twice or not at all. `OtherBatches`: a view's totals depend on how rows are split into inserts, and a
 /// backfill splits them differently. `UncheckedKeys`: the rows that arrive after the main copy merge by the new keys without a scan, as those after the switch do.
 /// `RepeatedRows`: with `replicate`, a row that several copies have counts once for each, or comes back although one has deleted it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema, strum::VariantNames)]
 pub(crate) enum RebuildRisk {
     LostInserts,
     RepeatedInserts,

@@ -1,9 +1,9 @@
 //! `replicate DATABASE` previews each plain table, asks once, and then replicates one table after the other (Y-21).
 
+use super::Args;
 use super::follow::follow;
 use super::start::start;
 use super::subject::{Subject, command};
-use super::{Args, RISKS};
 use crate::api::{RebuildRisk, TableRebuild};
 use crate::cli::exit::{NOT_FINISHED, REFUSED};
 use crate::cli::failure::Stop;
@@ -14,13 +14,14 @@ use crate::cli::target::{has_ended, qualified, reference};
 use crate::cli::{clusters, confirm};
 use publication_protocol::rebuild::variants::replicate::separate::{Reason, Separate};
 use std::io::stderr;
+use strum::VariantNames;
 
 /// No command can replicate such tables, so they are only named.
 const STAYING: [Reason; 2] = [Reason::Refreshed, Reason::Engine];
 
 /// Converts the tables that need no decision. The exit code is 0 only if none remains that can be replicated.
 pub(super) async fn replicate(mut args: Args) -> Result<u8, Stop> {
-    check_options(&args)?;
+    args.check_for_database()?;
     let (database, is_dry_run, is_confirmed) = (args.target.clone(), args.dry_run, args.yes);
     let mut kube = Kube::connect(&args.access, args.namespace.as_ref()).await?;
     let separate = list(&mut args, &kube, &database).await?;
@@ -68,22 +69,6 @@ pub(super) async fn replicate(mut args: Args) -> Result<u8, Stop> {
     }
     let other = if staying.iter().any(|it| it.reason == Reason::Refreshed) { "other " } else { "" };
     report(&staying, &remaining, &format!("Every {other}MergeTree table of {database} is replicated."))
-}
-
-fn check_options(args: &Args) -> Result<(), Stop> {
-    let is_of_writers =
-        |risk: &RebuildRisk| matches!(risk, RebuildRisk::LostInserts | RebuildRisk::RepeatedInserts);
-    let controls = args.suspend || args.resume || args.switch || args.cancel || args.needs_no_object();
-    let what = if !args.accept.iter().all(is_of_writers) {
-        "a risk about rows is accepted"
-    } else if controls || args.manual || args.no_wait {
-        "a rebuild is controlled or left running"
-    } else if args.output != Format::Table || !args.checks.list()?.is_empty() {
-        "--output and checks are given"
-    } else {
-        return Ok(());
-    };
-    Err(Stop::Refused(format!("{what} for one table at a time: write it as DATABASE.TABLE")))
 }
 
 /// Finds the database's PublicationCluster, gives it to `args`, and lists the separate tables on all its servers.
@@ -135,7 +120,7 @@ async fn consent() -> Result<(), Stop> {
 /// Prints why a table is refused, and gives its command, with the risk that the refusal names.
 fn to_be_run(subject: &Subject<'_>, why: &str) -> String {
     note(why);
-    let named = RISKS.iter().filter(|risk| why.contains(&format!("{risk} to spec.accept")));
+    let named = RebuildRisk::VARIANTS.iter().filter(|risk| why.contains(&format!("{risk} to spec.accept")));
     let options = String::from_iter(named.map(|risk| format!(" --accept {risk}")));
     command("replicate", &subject.table, subject.kube.namespace()) + &options
 }

@@ -2,7 +2,7 @@
 //!
 //! `subject` finds the table. With a new definition, `start` creates the object, whose fields come from `spec`. If there is a
 //! ClickHouse login, it first creates the `candidate`. Without a definition, the options change, `cancel` or `lift` the table's last
-//! rebuild. Then `follow` shows its progress. Rules Y-1 to Y-21.
+//! rebuild. Then `follow` shows its progress. `options` refuses what does not go together (Y-1 to Y-21).
 
 mod cancel;
 mod candidate;
@@ -12,6 +12,7 @@ mod figures;
 mod follow;
 mod lift;
 mod migration;
+mod options;
 mod spec;
 mod start;
 mod subject;
@@ -26,30 +27,19 @@ use super::output::{Format, note};
 use super::publish::{self, Checks, Connection};
 use super::submit::{self, duration};
 use super::target::has_ended;
+use crate::api::combinations::excluded_by;
 use crate::api::{ApprovalPolicy, ClusterRef, RebuildRisk};
 use clap::builder::{NonEmptyStringValueParser as Text, PossibleValuesParser, TypedValueParser};
 use clap::{ArgGroup, ValueHint};
 use kube::ResourceExt;
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
+use strum::VariantNames;
 use subject::Subject;
 
 pub(super) const EXIT_CODES: &str = "Exit code: 0 Succeeded or done as asked, 1 Failed, refused or not confirmed, 2 not finished yet, 3 could not tell or interrupted, 4 Blocked. See docs/guides/rebuild.md.";
-
-const RISKS: [&str; 9] = [
-    "LostInserts",
-    "RepeatedInserts",
-    "Deduplication",
-    "ChangedColumns",
-    "LostHistory",
-    "MixedReads",
-    "OtherBatches",
-    "UncheckedKeys",
-    "RepeatedRows",
-];
 
 const CHANGE: &str = "The new definition";
 const PACE: &str = "For a new or a running rebuild";
@@ -57,7 +47,7 @@ const CONTROL: &str = "For a running rebuild";
 
 #[derive(Debug, clap::Args)]
 #[command(
-    group = ArgGroup::new("change").multiple(true).args(["order_by", "partition_by", "engine", "definition", "drop_column", "set", "filter", "undo", "backfill", "rebalance"]),
+    group = ArgGroup::new("change").multiple(true).args(["order_by", "partition_by", "engine", "definition", "drop_column", "set", "where", "undo", "backfill", "rebalance"]),
     group = ArgGroup::new("control").multiple(true).args(["suspend", "resume", "switch", "cancel", "lift", "abandon"]).conflicts_with("change"),
     group = ArgGroup::new("pace").multiple(true).args(["accept", "keep_partitions", "max_pause", "max_bytes_per_second", "max_chunk_rows", "max_threads", "manual", "suspend", "resume", "switch"]),
     mut_args = Connection::always,
@@ -100,13 +90,13 @@ pub(super) struct Args {
     #[arg(long, value_name = "SQL", value_parser = Text::new(), help_heading = CHANGE)]
     engine: Option<String>,
     /// A file with the whole new CREATE TABLE, also as a goose or dbmate migration; `-` reads standard input. The new table gets its own name and Keeper path.
-    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, conflicts_with_all = ["order_by", "partition_by", "engine"], help_heading = CHANGE)]
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, conflicts_with_all = excluded_by("definition"), help_heading = CHANGE)]
     definition: Option<PathBuf>,
     /// Go back to the definition from before the last rebuild. The rows that arrived since are kept.
-    #[arg(long, conflicts_with_all = ["order_by", "partition_by", "engine", "definition"], help_heading = CHANGE)]
+    #[arg(long, conflicts_with_all = excluded_by("undo"), help_heading = CHANGE)]
     undo: bool,
     /// Succeed without a copy if the table has this definition already, and follow an equal rebuild that is running.
-    #[arg(long, requires = "change", conflicts_with_all = ["set", "undo", "backfill", "rebalance"], help_heading = CHANGE)]
+    #[arg(long, requires = "change", conflicts_with_all = excluded_by("if_changed"), help_heading = CHANGE)]
     if_changed: bool,
     /// A column that the new table does not have. Repeatable.
     #[arg(long, value_name = "NAME", help_heading = CHANGE)]
@@ -115,22 +105,22 @@ pub(super) struct Args {
     #[arg(long, value_name = "COLUMN=SQL", value_parser = assignment, help_heading = CHANGE)]
     set: Vec<(String, String)>,
     /// Copy only the rows that match, such as "at >= '2026-01-01'". Needs --accept LostHistory, except in a backfill.
-    #[arg(long = "where", value_name = "SQL", value_parser = Text::new(), conflicts_with_all = ["undo", "rebalance"], help_heading = CHANGE)]
+    #[arg(id = "where", long = "where", value_name = "SQL", value_parser = Text::new(), conflicts_with_all = excluded_by("where"), help_heading = CHANGE)]
     filter: Option<String>,
     /// Fill the table anew from the materialized views that write to it.
-    #[arg(long, conflicts_with_all = ["set", "undo", "rebalance"], hide = true)]
+    #[arg(long, conflicts_with_all = excluded_by("backfill"), hide = true)]
     backfill: bool,
     /// Partitions that a backfill keeps as they are, by their ids. A running backfill adds them to its list.
     #[arg(long, value_name = "ID", value_delimiter = ',', value_parser = Text::new(), hide = true, help_heading = PACE)]
     keep_partitions: Vec<String>,
     /// Move each row to the shard that the Distributed table selects. If several are over the table, pass one of them as the target.
-    #[arg(long, conflicts_with = "undo", hide = true)]
+    #[arg(long, conflicts_with_all = excluded_by("rebalance"), hide = true)]
     rebalance: bool,
     /// Only the command `replicate` sets this.
     #[arg(skip)]
     replicate: bool,
     /// A risk that would otherwise block the rebuild. Repeat it, or separate risks with commas.
-    #[arg(long, value_name = "RISK", value_delimiter = ',', value_parser = PossibleValuesParser::new(RISKS).try_map(|risk| serde_json::from_value::<RebuildRisk>(risk.into())), help_heading = PACE)]
+    #[arg(long, value_name = "RISK", value_delimiter = ',', value_parser = PossibleValuesParser::new(RebuildRisk::VARIANTS).try_map(|risk| serde_json::from_value::<RebuildRisk>(risk.into())), help_heading = PACE)]
     accept: Vec<RebuildRisk>,
     /// Let inserts in again and try later, if the switch has not begun this long after they were paused. Defaults to 10s.
     #[arg(long, value_name = "DURATION", value_parser = pause, help_heading = PACE)]
@@ -195,10 +185,7 @@ async fn act(subject: &Subject<'_>, checks: Vec<Value>, follows_a_patch: bool) -
         return subject.kube.unless_interrupted(lift::lift(subject)).await;
     }
     let (name, command) = (subject.table.name(), subject.command());
-    let follows_a_backfill = !args.has_change() && subject.latest.iter().any(|it| it.spec.backfill.is_some());
-    if !(args.keep_partitions.is_empty() || args.backfill || follows_a_backfill) {
-        return Err(Stop::Refused("--keep-partitions is only for a backfill".to_owned()));
-    }
+    args.check_kept_partitions(subject.latest.as_ref())?;
     let mut object = match (&subject.latest, args.has_change()) {
         (_, true) => match start::start(subject, checks).await? {
             Some(object) if args.dry_run => return follow::could_start(subject, &object),
@@ -237,53 +224,6 @@ async fn act(subject: &Subject<'_>, checks: Vec<Value>, follows_a_patch: bool) -
     }
     note(&format!("To follow the rebuild: {command}"));
     follow::tell_object(subject, &object).map(|()| 0)
-}
-
-impl Args {
-    /// Gives `spec.checks`, unless the options contradict each other.
-    fn validated_checks(&self) -> Result<Vec<Value>, Stop> {
-        let checks = self.checks.list()?;
-        if !checks.is_empty() && !self.has_change() {
-            return Err(Stop::Refused("checks can be given only when a rebuild starts".to_owned()));
-        }
-        let mut assigned = BTreeSet::new();
-        if let Some((column, _)) = self.set.iter().find(|(column, _)| !assigned.insert(column)) {
-            return Err(Stop::Refused(format!("--set: the column {column:?} is given twice")));
-        }
-        Ok(checks)
-    }
-
-    /// Whether the command works from the Keeper record alone.
-    fn needs_no_object(&self) -> bool {
-        self.lift || self.abandon
-    }
-
-    fn has_change(&self) -> bool {
-        let parts = [&self.order_by, &self.partition_by, &self.engine, &self.filter];
-        parts.iter().any(|part| part.is_some())
-            || self.definition.is_some()
-            || self.undo
-            || self.backfill
-            || self.rebalance
-            || self.replicate
-            || !self.drop_column.is_empty()
-            || !self.set.is_empty()
-    }
-
-    /// Whether the rebuild changes nothing but the definition.
-    fn keeps_values(&self) -> bool {
-        self.set.is_empty() && self.filter.is_none() && !self.backfill && !self.rebalance
-    }
-
-    /// Whether an option sets a field that can change while the rebuild runs.
-    fn has_control(&self) -> bool {
-        let has_limit = self.max_pause.is_some()
-            || self.max_bytes_per_second.is_some()
-            || self.max_chunk_rows.is_some()
-            || self.max_threads.is_some();
-        let has_list = !self.accept.is_empty() || !self.keep_partitions.is_empty();
-        has_limit || has_list || self.manual || self.switch || self.suspend || self.resume
-    }
 }
 
 fn assignment(text: &str) -> Result<(String, String), &'static str> {

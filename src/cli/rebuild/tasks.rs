@@ -3,6 +3,7 @@
 use super::subject::Subject;
 use super::{Args, EXIT_CODES, act, has_ended};
 use crate::api::TableRebuildSpec;
+use crate::api::combinations::excluded_by;
 use crate::cli::exit::{self, usage_error};
 use crate::cli::failure::Stop;
 use clap::Arg;
@@ -16,9 +17,6 @@ pub(in crate::cli) enum Task {
     Rebalance,
     Replicate,
 }
-
-/// An option's name, and the test whether it was given.
-type Foreign = (&'static str, fn(&Args) -> bool);
 
 /// Gives the name of the command that starts a rebuild of this kind.
 pub(in crate::cli) fn command_of(spec: &TableRebuildSpec) -> &'static str {
@@ -45,34 +43,17 @@ impl Task {
     }
 
     /// These options of `rebuild` are hidden and refused, because clap cannot remove an option from a command.
-    fn foreign_options(self) -> Vec<Foreign> {
-        let of_all: [Foreign; 4] = [
-            ("backfill", |args| args.backfill),
-            ("rebalance", |args| args.rebalance),
-            ("undo", |args| args.undo),
-            ("if-changed", |args| args.if_changed),
-        ];
-        let mut options = Vec::from(of_all);
-        if self != Self::Rebalance {
-            options.push(("set", |args| !args.set.is_empty()));
-        }
-        if self != Self::Backfill {
-            options.push(("keep-partitions", |args| !args.keep_partitions.is_empty()));
-            options.push(("where", |args| args.filter.is_some()));
-        }
-        if self == Self::Replicate {
-            options.push(("order-by", |args| args.order_by.is_some()));
-            options.push(("partition-by", |args| args.partition_by.is_some()));
-            options.push(("engine", |args| args.engine.is_some()));
-            options.push(("definition", |args| args.definition.is_some()));
-            options.push(("drop-column", |args| !args.drop_column.is_empty()));
-        }
-        options
+    fn lacks(self, option: &str) -> bool {
+        let own = self.name();
+        option == own
+            || excluded_by(own).any(|it| it == option)
+            || excluded_by(option).any(|it| it == own)
+            || (option == "keep_partitions" && self != Self::Backfill)
     }
 
     /// Adapts an option of `rebuild`. None requires a new definition here, because the command itself is the change.
     pub(in crate::cli) fn option(self, arg: Arg) -> Arg {
-        let is_foreign = self.foreign_options().iter().any(|(name, _)| arg.get_long() == Some(name));
+        let is_foreign = self.lacks(arg.get_id().as_str());
         if self == Self::Replicate && arg.get_id() == "target" {
             let help =
                 "The table, or a database for all its plain tables. Listing those needs a ClickHouse login";
@@ -82,8 +63,9 @@ impl Task {
     }
 
     pub(in crate::cli) fn main(self, args: Args) -> ExitCode {
-        match self.foreign_options().iter().find(|(_, is_given)| is_given(&args)) {
-            Some((option, _)) => usage_error(&format!("{} has no option --{option}", self.name())),
+        let foreign = args.given().find(|option| self.lacks(option));
+        match foreign.map(|option| option.replace('_', "-")) {
+            Some(option) => usage_error(&format!("{} has no option --{option}", self.name())),
             None if self == Self::Replicate && args.database.is_none() && !args.target.contains('.') => {
                 exit::run(super::database::replicate(args))
             }
@@ -93,7 +75,7 @@ impl Task {
 
     /// Starts a rebuild of this kind, unless the command line means the one that the table has.
     async fn run(self, mut args: Args) -> Result<u8, Stop> {
-        let controls = args.suspend || args.resume || args.switch || args.cancel || args.needs_no_object();
+        let controls = args.needs_a_rebuild();
         let has_terms = args.has_change() || args.dry_run || args.approval.is_some() || args.retain.is_some();
         self.imply(&mut args, !controls);
         let checks = args.validated_checks()?;

@@ -1,0 +1,96 @@
+//! Says what the options ask for, and refuses those that do not go together. The parser refuses the pairs of `api/combinations.rs`.
+
+use super::Args;
+use crate::api::{RebuildRisk, TableRebuild};
+use crate::cli::failure::Stop;
+use crate::cli::output::Format;
+use serde_json::Value;
+use std::collections::BTreeSet;
+
+impl Args {
+    /// Gives `spec.checks`, unless the options contradict each other.
+    pub(super) fn validated_checks(&self) -> Result<Vec<Value>, Stop> {
+        let checks = self.checks.list()?;
+        if !checks.is_empty() && !self.has_change() {
+            return Err(Stop::Refused("checks can be given only when a rebuild starts".to_owned()));
+        }
+        let mut assigned = BTreeSet::new();
+        if let Some((column, _)) = self.set.iter().find(|(column, _)| !assigned.insert(column)) {
+            return Err(Stop::Refused(format!("--set: the column {column:?} is given twice")));
+        }
+        Ok(checks)
+    }
+
+    pub(super) fn check_kept_partitions(&self, latest: Option<&TableRebuild>) -> Result<(), Stop> {
+        let follows_a_backfill = !self.has_change() && latest.is_some_and(|it| it.spec.backfill.is_some());
+        if self.keep_partitions.is_empty() || self.backfill || follows_a_backfill {
+            return Ok(());
+        }
+        Err(Stop::Refused("--keep-partitions is only for a backfill".to_owned()))
+    }
+
+    /// Refuses the options that `replicate` takes only for one table.
+    pub(super) fn check_for_database(&self) -> Result<(), Stop> {
+        let is_of_writers =
+            |risk: &RebuildRisk| matches!(risk, RebuildRisk::LostInserts | RebuildRisk::RepeatedInserts);
+        let what = if !self.accept.iter().all(is_of_writers) {
+            "a risk about rows is accepted"
+        } else if self.needs_a_rebuild() || self.manual || self.no_wait {
+            "a rebuild is controlled or left running"
+        } else if self.output != Format::Table || !self.checks.list()?.is_empty() {
+            "--output and checks are given"
+        } else {
+            return Ok(());
+        };
+        Err(Stop::Refused(format!("{what} for one table at a time: write it as DATABASE.TABLE")))
+    }
+
+    /// Names the options that were given, of those that some command lacks. A refusal names the first.
+    pub(super) fn given(&self) -> impl Iterator<Item = &'static str> {
+        let options = [
+            ("backfill", self.backfill),
+            ("rebalance", self.rebalance),
+            ("undo", self.undo),
+            ("if_changed", self.if_changed),
+            ("set", !self.set.is_empty()),
+            ("keep_partitions", !self.keep_partitions.is_empty()),
+            ("where", self.filter.is_some()),
+            ("order_by", self.order_by.is_some()),
+            ("partition_by", self.partition_by.is_some()),
+            ("engine", self.engine.is_some()),
+            ("definition", self.definition.is_some()),
+            ("drop_column", !self.drop_column.is_empty()),
+        ];
+        options.into_iter().filter_map(|(option, is_given)| is_given.then_some(option))
+    }
+
+    /// Whether an option is only for a rebuild that exists already.
+    pub(super) fn needs_a_rebuild(&self) -> bool {
+        self.suspend || self.resume || self.switch || self.cancel || self.needs_no_object()
+    }
+
+    /// Whether the command works from the Keeper record alone.
+    pub(super) fn needs_no_object(&self) -> bool {
+        self.lift || self.abandon
+    }
+
+    pub(super) fn has_change(&self) -> bool {
+        let is_change = |option| !matches!(option, "if_changed" | "keep_partitions");
+        self.replicate || self.given().any(is_change)
+    }
+
+    /// Whether the rebuild changes nothing but the definition.
+    pub(super) fn keeps_values(&self) -> bool {
+        self.set.is_empty() && self.filter.is_none() && !self.backfill && !self.rebalance
+    }
+
+    /// Whether an option sets a field that can change while the rebuild runs.
+    pub(super) fn has_control(&self) -> bool {
+        let has_limit = self.max_pause.is_some()
+            || self.max_bytes_per_second.is_some()
+            || self.max_chunk_rows.is_some()
+            || self.max_threads.is_some();
+        let has_list = !self.accept.is_empty() || !self.keep_partitions.is_empty();
+        has_limit || has_list || self.manual || self.switch || self.suspend || self.resume
+    }
+}
