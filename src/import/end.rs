@@ -7,19 +7,20 @@ use super::rules::object::Object;
 use crate::diff::{Cluster, Listed, Reach, SERVER, Server, Site};
 use crate::loader::Error::{Refused, Unavailable};
 use crate::loader::{Backlog, Session};
+use crate::wait::Wait;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::literal;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// A load balancer before two servers is then missed about once in 2,000 runs, and the first read that it sends elsewhere fails.
 const TRIES: usize = 12;
 /// A replica is read-only for a moment after a start, and after a CREATE.
 const READ_ONLY_WAIT: Duration = Duration::from_secs(20);
-pub(super) const POLL: Duration = Duration::from_millis(200);
+pub(super) const POLL_MS: u64 = 200;
 
 pub(super) struct End {
     pub database: String,
@@ -152,13 +153,13 @@ impl End {
             let all = servers.ask::<Backlog>(&select).await?.into_values().flatten();
             Ok(BTreeMap::from_iter(all.map(|it| ((it.server.clone(), it.table.clone()), it))))
         };
-        let (begun, first): (_, Result<_>) = (Instant::now(), read().await);
+        let (mut wait, first): (_, Result<_>) = (Wait::every_ms(POLL_MS), read().await);
         let first = first?;
         let mut before = first.clone();
         loop {
             let now = read().await?;
             if let Some(Backlog { table, host, .. }) =
-                now.values().find(|it| it.read_only != 0 && begun.elapsed() > READ_ONLY_WAIT)
+                now.values().find(|it| it.read_only != 0 && wait.elapsed() > READ_ONLY_WAIT)
             {
                 return Err(Unavailable(format!(
                     "{}.{table} is read-only on {host}. Check its Keeper session",
@@ -169,11 +170,10 @@ impl End {
             let behind = reads.find(|(key, it)| {
                 it.read_only != 0 || first.get(key).is_none_or(|first| it.lacks_rows_of(first))
             });
-            if behind.is_none() || begun.elapsed() > limit {
+            if behind.is_none() || wait.times_out(limit).await {
                 return Ok(behind.map(|(_, it)| it.clone()));
             }
             before = now;
-            tokio::time::sleep(POLL).await;
         }
     }
 }

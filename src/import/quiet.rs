@@ -1,13 +1,14 @@
 //! Waits for the rows that are still on their way into the source's tables, on any of its replicas.
 
 use super::Result;
-use super::end::{End, Named, POLL};
+use super::end::{End, Named, POLL_MS};
 use super::rules::object::Object;
 use super::rules::writers::{Statement, how_to_stop, inlets};
 use crate::loader::Error::Refused;
+use crate::wait::Wait;
 use publication_protocol::sql::quoting::literal;
 use std::collections::BTreeSet;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// Returns once the server of the URL has every row of these tables, and nothing more is coming. It does not wait for merges.
 pub(super) async fn wait(
@@ -16,7 +17,7 @@ pub(super) async fn wait(
     limit: Duration,
     tell: &dyn Fn(&str),
 ) -> Result<()> {
-    let (begun, mut clear_looks, mut has_told) = (Instant::now(), 0, false);
+    let (mut wait, mut clear_looks, mut has_told) = (Wait::every_ms(POLL_MS), 0, false);
     let late = |what: &str| {
         Refused(format!(
             "the source is still being written to after {} s: {what}. Stop its writers and run the command again, or allow more time with --wait",
@@ -30,17 +31,18 @@ pub(super) async fn wait(
             clear_looks += 1;
             continue;
         }
-        if begun.elapsed() > limit {
+        if wait.elapsed() > limit {
             return Err(late(&pending));
         }
         if !std::mem::replace(&mut has_told, true) {
             tell(&format!("Waiting for the source: {pending}."));
         }
         clear_looks = 0;
-        tokio::time::sleep(POLL).await;
+        wait.pause().await;
     }
-    let behind =
-        source.fetched(&source.own, tables, limit.saturating_sub(begun.elapsed()).max(POLL * 10)).await?;
+    let behind = source
+        .fetched(&source.own, tables, limit.saturating_sub(wait.elapsed()).max(Duration::from_secs(2)))
+        .await?;
     behind.map_or(Ok(()), |it| {
         Err(late(&format!(
             "{} has not fetched all rows of {}, as system.replication_queue shows",

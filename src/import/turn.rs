@@ -4,8 +4,9 @@
 //! released. The ids of a run's queries begin with the database's prefix, and then with the time at which the run began.
 
 use super::Result;
-use super::end::{End, Named, POLL};
+use super::end::{End, Named, POLL_MS};
 use crate::loader::Error::Refused;
+use crate::wait::Wait;
 use futures::stream::{StreamExt, poll_fn};
 use publication_protocol::sql::quoting::literal;
 use publication_protocol::types::canonical::Canonical;
@@ -61,7 +62,7 @@ impl Turn {
     /// Refuses if another run is alive. Then it ends the INSERTs that killed runs have left, and waits for them.
     pub(super) async fn take(&self, new: &End, tell: &dyn Fn(&str)) -> Result<()> {
         let (first, mut beats, mut has_told) = (self.others(new).await?, BTreeSet::new(), false);
-        let mut others = first.clone();
+        let (mut others, mut wait) = (first.clone(), Wait::every_ms(POLL_MS));
         while !others.is_empty() {
             // The last queries of a killed run can outlive it behind a proxy, so only a new one shows life.
             beats.extend(others.iter().filter(|it| it.ends_with(ALIVE) && !first.contains(it)).cloned());
@@ -78,7 +79,7 @@ impl Turn {
                 }
                 kill(new, &format!("{} AND endsWith(query_id, '{COPY}')", self.of_others())).await;
             }
-            tokio::time::sleep(POLL).await;
+            wait.pause().await;
             others = self.others(new).await?;
         }
         Ok(())

@@ -3,15 +3,13 @@
 use crate::cli::diff::difference;
 use crate::cli::display::changes::seconds;
 use crate::cli::output::columns;
-use crate::cli::publish::{Line, draw};
+use crate::cli::publish::redraw;
 use crate::import::{Destination, Ending, Progress, Report, State, TableReport};
 use crate::presentation::text::size;
+use crate::wait::Wait;
 use publication_protocol::types::text::printable;
-use std::convert::Infallible;
-use std::io::IsTerminal;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-const TICK: Duration = Duration::from_secs(1);
 /// A longer line would wrap, and could not be drawn over.
 const LINE_BYTES_MAX: usize = 78;
 const SLOWEST_MAX: usize = 5;
@@ -24,23 +22,19 @@ pub(super) async fn beside<T>(
 ) -> T {
     tokio::select! {
         done = work => done,
-        never = show(progress, destination), if std::io::stderr().is_terminal() => match never {},
+        never = redraw(1_000, async |wait| line(progress, destination, wait).await) => match never {},
     }
 }
 
-async fn show(progress: &Progress, destination: &Destination) -> Infallible {
-    let (_line, begun) = (Line, Instant::now());
-    loop {
-        tokio::time::sleep(TICK).await;
-        let standing = progress.standing(destination).await;
-        let left = standing.time_left.map(|it| format!(", about {} left", rounded(it))).unwrap_or_default();
-        let mut line = format!("  {}{left}", rounded(begun.elapsed()));
-        if standing.tables_left > 0 {
-            let each = standing.running.iter().map(|(name, percent)| format!("{name} {percent}%"));
-            line += &format!(", {} table(s): {}", standing.tables_left, Vec::from_iter(each).join(", "));
-        }
-        draw(&printable(&line, LINE_BYTES_MAX));
+async fn line(progress: &Progress, destination: &Destination, wait: &Wait) -> String {
+    let standing = progress.standing(destination).await;
+    let left = standing.time_left.map(|it| format!(", about {} left", rounded(it))).unwrap_or_default();
+    let mut line = format!("  {}{left}", rounded(wait.elapsed()));
+    if standing.tables_left > 0 {
+        let each = standing.running.iter().map(|(name, percent)| format!("{name} {percent}%"));
+        line += &format!(", {} table(s): {}", standing.tables_left, Vec::from_iter(each).join(", "));
     }
+    printable(&line, LINE_BYTES_MAX)
 }
 
 fn rounded(time: Duration) -> String {
