@@ -720,6 +720,10 @@ spec:
                   type: string
                 maxItems: 16
                 type: array
+              workload:
+                description: The workload that `holdWriters` names. A warning says whether its queries will wait. Releases up to 0.1.6 write only that warning.
+                maxLength: 63
+                type: string
               writers:
                 description: The writers of the last hour, each with what it will notice.
                 items:

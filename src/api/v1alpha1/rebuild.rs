@@ -349,6 +349,10 @@ pub(crate) struct TableRebuildStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16), inner(length(max = 256)))]
     pub warnings: Vec<String>,
+    /// The workload that `holdWriters` names. A warning says whether its queries will wait. Releases up to 0.1.6 write only that warning.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 63))]
+    pub workload: Option<String>,
     /// Set from just before inserts are paused until they are let in again.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub paused_since: Option<Time>,

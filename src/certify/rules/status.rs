@@ -24,6 +24,7 @@ pub(crate) struct Status {
     pub operation_id: Option<String>,
     pub dispatch_time: Option<Time>,
     pub warnings: Vec<String>,
+    pub workload: Option<String>,
     pub conditions: Vec<Condition>,
 }
 
@@ -56,10 +57,12 @@ impl Status {
         if self.has(code) { Ok(()) } else { Err(self.instead_of(&format!("a refusal with {code}"))) }
     }
 
-    /// A rebuild may start only if its pause holds nobody else. Before the pause, only a warning tells of `holdWriters`.
+    /// A rebuild may start only if its pause holds nobody else.
     pub(crate) fn may_resume(&self) -> Step {
-        if let Some(warning) = self.warnings.iter().find(|it| it.contains("the workload ")) {
-            return Err(Verdict::skipped(format!("holdWriters would hold your real writers: {warning}")));
+        // With the operator or the CRD of 0.1.6 there is no `workload`, and only this warning tells of it.
+        let warning = self.warnings.iter().find(|it| it.contains("the workload "));
+        if let Some(told) = warning.or(self.workload.as_ref()) {
+            return Err(Verdict::skipped(format!("holdWriters would hold your real writers: {told}")));
         }
         if self.is_previewed() { Ok(()) } else { Err(self.instead_of("a preview")) }
     }
@@ -92,5 +95,22 @@ impl Status {
 
     fn ready(&self) -> Option<&Condition> {
         self.conditions.iter().find(|it| it.type_ == ConditionType::Ready.as_str())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::{Value, json};
+
+    #[test]
+    fn a_preview_with_a_workload_is_never_resumed() {
+        let may_resume = |mut status: Value| {
+            status["conditions"] = json!([{"type": "Ready", "reason": "Suspended"}]);
+            serde_json::from_value::<Status>(status).unwrap().may_resume().is_ok()
+        };
+        assert!(may_resume(json!({"warnings": ["other words"]})));
+        assert!(!may_resume(json!({"warnings": ["other words"], "workload": "writers"})));
+        assert!(!may_resume(json!({"warnings": ["all queries of the workload writers wait"]})));
     }
 }

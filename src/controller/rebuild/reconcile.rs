@@ -201,6 +201,7 @@ async fn run(
     let permitted =
         rebuild::permit((&shared.client, Asker::Operator), (object, &cluster), &mut request, &mut servers)
             .await;
+    memory.view.workload.clone_from(&request.workload);
     let held = permitted.err().or_else(|| {
         is_suspended()
             .then(|| Rule::Y7.waits(ErrorCode::ReferenceDenied, "the PublicationCluster is suspended"))

@@ -97,6 +97,7 @@ pub(in crate::controller) fn project(
         status.writers = shown.map(|writer| cut(writer, MESSAGE_BYTES_MAX)).collect();
     }
     if !view.warnings.is_empty() {
+        status.workload.clone_from(&view.workload);
         status.warnings =
             view.warnings.iter().take(WARNINGS_MAX).map(|warning| cut(warning, MESSAGE_BYTES_MAX)).collect();
     }

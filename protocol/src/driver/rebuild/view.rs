@@ -43,6 +43,8 @@ pub struct View {
     /// The writers, each with what it will notice.
     pub writers: Vec<String>,
     pub warnings: Vec<String>,
+    /// The workload of `holdWriters`. The controller sets it, for the status.
+    pub workload: Option<String>,
     /// In a union, each copy has a line with its rows.
     pub copies: Vec<String>,
     /// How a candidate that the rebuild has created differs from the target.
