@@ -101,7 +101,7 @@ fn ending(status: ClusterPublicationStatus) -> ClusterPublicationStatus {
         dispatch_time: status.dispatch_time,
         completion_time: status.completion_time,
         approval_digest: status.approval_digest,
-        // the object is not removed while it lists a retained table.
+        // The object is not removed while it lists a retained table.
         retained: status.retained,
         ..ClusterPublicationStatus::default()
     }

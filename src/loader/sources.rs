@@ -1,4 +1,4 @@
-//! The tables that the query reads. It runs on one server, which may lag behind or hold only one shard of them.
+//! Finds the tables that the query reads. It runs on one server, which may lag behind or hold only one shard of them.
 
 use super::backlog::Backlog;
 use super::target::{Replica, groups, replicas};

@@ -1,4 +1,4 @@
-//! What of a plan holds whatever is loaded into the candidate, and however long that takes.
+//! Decides what of a plan holds whatever is loaded into the candidate, and however long that takes.
 
 use super::report::{Report, Verdict};
 use crate::presentation::note::{Level, Note};

@@ -18,23 +18,23 @@ use crate::types::rule::Rule;
 /// One operation as its object asks for it, with what surrounds it in this pass.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Intent {
-    ///
+    /// Identifies the operation.
     pub operation: Digest,
     /// Root of the facade, from the PublicationCluster's status.
     pub root: RootId,
-    ///
+    /// Names the cluster, the database and both tables.
     pub names: Names,
     /// Expected rows.
     pub rows: RowExpectation,
-    ///
+    /// The digest of what the operation asks for.
     pub plan: Digest,
     /// The object.
     pub owner: Owner,
-    /// B-1: counts only where the catalog lacks the column.
+    /// Counts only where the catalog lacks the column (B-1).
     pub declared_internal_replication: bool,
-    /// B-4, B-9: what the platform accepts.
+    /// What the platform accepts (B-4, B-9).
     pub accepted: Accepted,
-    /// M.
+    /// Limits how long statements are waited for (M).
     pub deadlines: Deadlines,
     /// The object is being deleted.
     pub deleted: bool,
@@ -44,9 +44,9 @@ pub struct Intent {
     pub suspended: bool,
     /// An older, converged object of the same target that goes first.
     pub behind: Option<String>,
-    /// C-14: root and version that the object's status shows.
+    /// Root and version that the object's status shows (C-14).
     pub witnessed: Option<(RootId, u64)>,
-    /// G-4: object, cluster or a verdict changed since the last pass.
+    /// Object, cluster or a verdict changed since the last pass (G-4).
     pub changed: bool,
     /// What the target was when it was last looked at, by the object's status. It only forbids.
     pub replaces: Option<TableUuid>,
@@ -57,7 +57,7 @@ pub struct Intent {
 }
 
 impl Intent {
-    ///
+    /// Gives the key of the target's Keeper record.
     pub fn key(&self) -> Digest {
         target_key(self.root, &self.names.cluster, &self.names.database, &self.names.target)
     }
@@ -175,7 +175,7 @@ impl Intent {
     /// api: an object does not publish over a newer one.
     pub(crate) fn check_newer(&self, slot: &FullSlot) -> Result<(), Finding> {
         let recent = slot.record.recent_with_self(slot.version);
-        // T-1: between two publications of partitions, their lists decide.
+        // Between two publications of partitions, their lists decide (T-1).
         let both_partial = |r: &Recent| self.names.is_partial() && self.names.is_source(&r.candidate);
         if let Some(newer) = recent.iter().find(|r| self.is_older_than(r) && !both_partial(r)) {
             let message = format!(
@@ -187,7 +187,7 @@ impl Intent {
         Ok(())
     }
 
-    /// D-1: an object never brings back the table that it was to replace. Somebody who exchanged the names by hand while it
+    /// An object never brings back the table that it was to replace (D-1). Somebody who exchanged the names by hand while it
     /// waited would lose the new generation.
     fn check_direction(&self, prepared: &[MemberTables], now: &[MemberTables]) -> Result<(), Finding> {
         let (target, candidate) = (&self.names.target, &self.names.candidate);
@@ -220,8 +220,8 @@ fn predecessors(by_member: &[MemberTables]) -> impl Iterator<Item = &GenerationI
     by_member.iter().filter_map(|tables| tables.predecessor.as_ref())
 }
 
-/// G-3: what the last publication replaced is dropped, but a server removes it from Keeper minutes later, with all that lies
-/// below its path.
+/// What the last publication replaced is dropped, but a server removes it from Keeper minutes later, with all that lies
+/// below its path (G-3).
 fn check_path(before: &[MemberTables], now: &[MemberTables]) -> Result<(), Finding> {
     let below = |old: &GenerationIdentity| {
         let rests = now.iter().map(|tables| tables.desired.zookeeper_path.strip_prefix(&old.zookeeper_path));
@@ -243,7 +243,7 @@ pub(crate) fn release(slot: &FullSlot, now: Now) -> Option<FullRecord> {
     Some(next)
 }
 
-/// C-9: an operation takes the slot only if its record fits to the end.
+/// An operation takes the slot only if its record fits to the end (C-9).
 pub(crate) fn check_size(record: &FullRecord) -> Result<(), Finding> {
     let (bytes, limit) = (record.worst_case_bytes(), record.bytes_max());
     if bytes > limit {

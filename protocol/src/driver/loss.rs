@@ -1,4 +1,4 @@
-//! B-6 (m), F-2: when the platform may accept that records in Keeper are lost. The bootstrap state machine reads
+//! Decides when the platform may accept that records in Keeper are lost (B-6 (m), F-2). The bootstrap state machine reads
 //! what these rules need and acts on them.
 //!
 //! Without its record nobody knows which statements of an operation may still run, nor which names it has used. So what
@@ -26,7 +26,7 @@ const NAMED_MAX: usize = 3;
 pub struct Relying {
     /// Namespace and name.
     pub object: String,
-    ///
+    /// Names the cluster, the database and both tables.
     pub names: Names,
 }
 
@@ -118,9 +118,9 @@ fn is_open(row: &QueueRow) -> bool {
     ours && !matches!(result, HostResult::TerminalSuccess | HostResult::TerminalFailure(_))
 }
 
-/// a name tells its target.
+/// A name tells its target.
 fn is_of(names: &Names, table: &TableName) -> bool {
-    // a late EXCHANGE of a repair can move the target too.
+    // A late EXCHANGE of a repair can move the target too.
     let is_given = |rest: &str| rest.starts_with(RETIRED_INFIX) || rest.starts_with(REPAIR_INFIX);
     let retired = table.table.strip_prefix(&names.target).is_some_and(is_given);
     table.database == names.database && (table.table == names.candidate || retired)

@@ -1,4 +1,4 @@
-//! What every driver leaves to its next pass: when to look again, and what it has seen so far.
+//! Holds what every driver leaves to its next pass: when to look again, and what it has seen so far.
 
 /// When to look again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -14,12 +14,12 @@ pub enum Requeue {
 /// Kept by the observer between passes, in memory only; losing it makes waits longer, never shorter.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
 pub struct Memory {
-    /// D-5: a record version, and when this observer first read it (monotonic).
+    /// A record version, and when this observer first read it (monotonic) (D-5).
     pub seen: Option<(u64, u64)>,
-    /// C-13: since when members disagree.
+    /// Since when members disagree (C-13).
     pub stale_since: Option<u64>,
-    /// F-3: since when the present trouble lasts.
+    /// Since when the present trouble lasts (F-3).
     pub trouble_since: Option<u64>,
-    /// F-3: waits in a row, for backoff.
+    /// Waits in a row, for backoff (F-3).
     pub attempt: u32,
 }

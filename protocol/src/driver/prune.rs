@@ -43,7 +43,7 @@ pub struct Pruner<'a, C, K, E> {
     pub declared_internal_replication: bool,
     /// Whom the record names while the move holds it: the PublicationCluster.
     pub owner: Owner,
-    /// M.
+    /// Limits how long statements are waited for (M).
     pub deadlines: Deadlines,
     /// A table that has changed more recently is kept.
     pub min_age_seconds: u64,

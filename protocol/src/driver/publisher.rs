@@ -59,7 +59,7 @@ pub struct Request<'a> {
     pub intent: Intent,
     /// What the object and its cluster ask for beyond the intent.
     pub terms: Terms,
-    /// G-4: a digest of what a person can change to have a failed DROP retried.
+    /// A digest of what a person can change to have a failed DROP retried (G-4).
     pub inputs_digest: String,
 }
 

@@ -22,7 +22,7 @@ pub(crate) struct SlotRead {
     pub(crate) server: ServerUuid,
     /// A member that did not answer, if any.
     pub(crate) missing: Option<Finding>,
-    /// B-5: the facade at every member that answered, each under the root of the intent.
+    /// The facade at every member that answered, each under the root of the intent (B-5).
     pub(crate) facades: Vec<(ServerUuid, FacadeSeen)>,
 }
 
@@ -51,7 +51,7 @@ pub(crate) fn read_record(intent: &Intent, read: &AuthorityRead, stale_ms: u64) 
     {
         return Err(missing);
     }
-    // B-6, F-2: a lost row must be seen on every member, and a lower version must last.
+    // A lost row must be seen on every member, and a lower version must last (B-6, F-2).
     if shown.is_some() && newest.is_none() {
         return Err(lost("the Keeper record of this publication is gone"));
     }
@@ -90,7 +90,7 @@ pub(crate) fn read_record_at(
     })
 }
 
-/// F-2: whether this read shows that the authority over the intent's operation is lost.
+/// Whether this read shows that the authority over the intent's operation is lost (F-2).
 pub(crate) fn lost_authority(intent: &Intent, read: &AuthorityRead, stale_ms: u64) -> Result<bool, Finding> {
     match read_record(intent, read, stale_ms) {
         // A member that did not answer may hold the newer record.
@@ -111,7 +111,7 @@ fn decode(row: &VersionedRow) -> Result<FullSlot, Finding> {
     })
 }
 
-/// F-2: an operation that took the slot is either there or listed, unless the list no longer reaches back.
+/// An operation that took the slot is either there or listed, unless the list no longer reaches back (F-2).
 fn listed(intent: &Intent, slot: &FullSlot, shown: u64) -> Result<(), Finding> {
     let recent = &slot.record.payload.recent;
     let known =
@@ -125,7 +125,7 @@ fn listed(intent: &Intent, slot: &FullSlot, shown: u64) -> Result<(), Finding> {
     }
 }
 
-/// C-13: re-read within bounds, then block.
+/// Re-read within bounds, then block (C-13).
 fn stale_or(stale_ms: u64, then: impl FnOnce() -> Finding) -> Finding {
     if stale_ms > STALE_READ_MS_MAX {
         then()

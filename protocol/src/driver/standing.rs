@@ -57,7 +57,7 @@ pub(crate) fn standing<'a>(member: &View, first: Option<&'a View>) -> Standing<'
     if first.version < version || (first.version == version && first.fence != fence) {
         return Standing::Stale;
     }
-    // S-5: a committed set frees its first record last, so this one was left by an abort.
+    // A committed set frees its first record last, so this one was left by an abort (S-5).
     if first.fence != fence {
         return Standing::Aborted;
     }
@@ -81,9 +81,9 @@ pub(crate) fn is_set_back(member: &View, first: Option<&View>) -> bool {
 /// What somebody who wants a set's record may do about the set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Clearing {
-    /// S-5: release this record.
+    /// Release this record (S-5).
     Release,
-    /// S-3: release the first record.
+    /// Release the first record (S-3).
     Abort,
 }
 

@@ -1,4 +1,4 @@
-//! one pass over a target that no publication asks for. It expires what is due, finishes moves and repairs, and
+//! Runs one pass over a target that no publication asks for. It expires what is due, finishes moves and repairs, and
 //! clears fenced names, from the record alone.
 
 pub use super::due::Upkeep;
@@ -12,7 +12,7 @@ use crate::driver::{Driver, End, Memory, Progress, Report, Requeue, Retries};
 use crate::record::{Extension, Owner, Slot};
 use crate::types::limits::Deadlines;
 
-/// a `NameCleared` verdict that waits for the same deadline looks more often than this, and so is not made stale.
+/// A `NameCleared` verdict that waits for the same deadline looks more often than this, and so is not made stale.
 const CLEAR_AFTER_MS: u64 = 20_000;
 /// How soon a fence that could not be cleared is looked at again.
 const CLEAR_AGAIN_MS: u64 = 60_000;
@@ -24,9 +24,9 @@ pub struct Request {
     pub slot: SlotName,
     /// Whom the record names while a move holds it: the PublicationCluster.
     pub owner: Owner,
-    /// M.
+    /// Limits how long statements are waited for (M).
     pub deadlines: Deadlines,
-    /// G-4: somebody asked to retry a failed DROP.
+    /// Somebody asked to retry a failed DROP (G-4).
     pub retry: bool,
     /// What else is known of the target.
     pub upkeep: Upkeep,
@@ -49,11 +49,11 @@ pub struct Outcome {
     pub report: Report,
     /// Verified writes of the record.
     pub writes: usize,
-    /// U-3, S-3: dead claims that the pass has cleared for a table with references from or to it.
+    /// Dead claims that the pass has cleared for a table with references from or to it (U-3, S-3).
     pub reference_resets: u32,
     /// The record, if the pass advanced a publication or cleared a fence. Its receipt is outdated then.
     pub written: Option<(Slot, Extension)>,
-    /// Q: whether a repair began or ended in this pass.
+    /// Whether a repair began or ended in this pass (Q).
     pub repair: Progress,
 }
 

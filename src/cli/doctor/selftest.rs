@@ -152,7 +152,7 @@ impl Run<'_> {
         result.map_err(|(level, why)| (level, format!("a statement on the scratch table was {why}")))
     }
 
-    /// C-13: reads may lag, so they are repeated within bounds.
+    /// Reads may lag, so they are repeated within bounds (C-13).
     async fn all_read(&self, phase: &str, version: i64) -> Result<(), Problem> {
         let (mut rows, mut wait) = (Vec::new(), Wait::every_ms(LOOK_EVERY_MS));
         for _ in 0..LOOKS_MAX {

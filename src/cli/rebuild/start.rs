@@ -1,4 +1,4 @@
-//! A new rebuild: creates a suspended TableRebuild, shows what the operator has found, and asks.
+//! Starts a rebuild. It creates a suspended TableRebuild, shows what the operator has found, and asks.
 
 use super::cancel::{cancel, only};
 use super::follow::{POLL_MS, current, is_suspended, is_unchanged, problem};
@@ -172,7 +172,7 @@ async fn ask_and_resume(subject: &Subject<'_>, object: &TableRebuild) -> Result<
     }
 }
 
-/// Y-18: a rebuild with a filter may go on only once its status confirms that filter.
+/// A rebuild with a filter may go on only once its status confirms that filter (Y-18).
 pub(super) async fn wait_for_filter(subject: &Subject<'_>, object: &TableRebuild) -> Result<(), Stop> {
     if object.spec.filter.is_none() || object.status.as_ref().is_some_and(|it| it.filtered) {
         return Ok(());

@@ -84,7 +84,7 @@ impl Following<'_> {
             let recent = self.ended_at.get_or_insert_with(Instant::now).elapsed() < STATUS_WITHIN;
             let reverts = self.direction == Direction::Revert;
             return Ok(match publication {
-                // S-4: a table of a set shows that it failed only when every table is back.
+                // A table of a set shows that it failed only when every table is back (S-4).
                 Some(table) if reverts && table.is_of_set() && !table.is_finished() => Seen::Running(
                     "this table is reverted; waiting for the other tables of the set".to_owned(),
                 ),

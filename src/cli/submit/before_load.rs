@@ -136,7 +136,7 @@ fn blocks_after(answer: &Answer, adjustments: &[Adjustment]) -> Vec<ReportedFind
     answer.findings().filter(|it| it.level == Level::Block && !(all_will_fit && is_misfit(it))).collect()
 }
 
-/// servers cause these findings while they join or leave.
+/// Servers cause these findings while they join or leave.
 fn is_change_of_cluster(finding: &ReportedFinding) -> bool {
     finding.is(ErrorCode::IncompleteInventory)
         || finding.remedy.as_deref().and_then(FindingCause::of_remedy) == Some(FindingCause::ExtraReplica)

@@ -28,7 +28,7 @@ pub(super) struct Resolved<'a> {
     /// The cluster's publications. They are read once, so that the whole reconcile sees the same ones.
     pub(super) publications: Vec<Arc<ExtendedPublication>>,
     pub(super) in_use: InUse,
-    /// B-6: the roots that publications of this cluster have shown.
+    /// The roots that publications of this cluster have shown (B-6).
     published_under: BTreeSet<RootId>,
     root: Option<RootId>,
     stage: Stage,

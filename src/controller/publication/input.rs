@@ -20,7 +20,7 @@ use std::sync::Arc;
 /// The longest `requestedAt` that the status repeats. It shows the digest of a longer one.
 const REQUESTED_AT_BYTES_MAX: usize = 256;
 
-/// how long after its creation an object waits for a change of the cluster.
+/// How long after its creation an object waits for a change of the cluster.
 const EXPECTS_CHANGES_MS: u64 = 15 * 60_000;
 
 /// What a reconcile has to do with the object.
@@ -83,7 +83,7 @@ impl Input {
         }
     }
 
-    /// notes whether the object waits for a change of its cluster instead of being blocked by it.
+    /// Notes whether the object waits for a change of its cluster instead of being blocked by it.
     pub(super) fn among(mut self, shared: &Shared) -> Self {
         let Some(cluster) = shared.caches.clusters.get(&self.cluster) else { return self };
         let is_young = self.begun_ms < created_ms(&self.object) + EXPECTS_CHANGES_MS;
@@ -92,7 +92,7 @@ impl Input {
         self
     }
 
-    /// G-4: a digest of what a person can change to have a failed DROP retried, apart from `requestedAt`. The status stores
+    /// A digest of what a person can change to have a failed DROP retried, apart from `requestedAt` (G-4). The status stores
     /// it, so every release must compute it in the same way.
     pub(super) fn digest(&self, cluster: &ExtendedCluster) -> String {
         let mut annotations = self.object.annotations().clone();

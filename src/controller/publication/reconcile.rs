@@ -180,7 +180,7 @@ async fn advance(subject: &impl Subject, ctx: &Context) -> kube::Result<Action> 
     Ok(next_look(conclusion.report.requeue, deadline_in_ms))
 }
 
-/// B-6: ends an object whose records the platform gave up.
+/// Ends an object whose records the platform gave up (B-6).
 pub(crate) async fn end_lost(
     object: &Arc<ExtendedPublication>,
     ctx: &Context,
@@ -206,7 +206,7 @@ fn is_given_up(input: &Input, ctx: &Context, resolved: &Resolved) -> bool {
     cluster.is_some_and(|cluster| ids.iter().flatten().any(|id| cluster.has_given_up(id)))
 }
 
-/// C-10: releases the slot of a finished object, as if the object were deleted. If that fails, the object that waits for
+/// Releases the slot of a finished object, as if the object were deleted (C-10). If that fails, the object that waits for
 /// the slot asks for it again.
 async fn release_slot(input: &Input, ctx: &Context) {
     let mut resolved = resolve(input, ctx).await;

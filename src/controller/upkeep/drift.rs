@@ -1,4 +1,4 @@
-//! every `driftCheckSeconds`, compares the published targets with their records.
+//! Every `driftCheckSeconds`, compares the published targets with their records.
 
 use super::manages;
 use crate::api::{CERTIFY_PREFIX, ExtendedCluster, IGNORE_DRIFT_ANNOTATION, Word};

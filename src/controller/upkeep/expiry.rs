@@ -1,4 +1,4 @@
-//! when each target is due that has a retained table, a repair or a fenced name, and the pass that then runs.
+//! Runs the upkeep of each target that has a retained table, a repair or a fenced name, when that is due.
 //!
 //! A process lists the records once. After that it reads a record only when that is due, or when a publication has changed it.
 
@@ -45,7 +45,7 @@ pub(super) struct Schedule {
     listed: bool,
     /// Nothing is tried before this, by the monotonic clock.
     paused_until_ms: u64,
-    /// G-4: the cluster's generation and `requestedAt` at the last round. A change asks for a retry.
+    /// The cluster's generation and `requestedAt` at the last round (G-4). A change asks for a retry.
     inputs: Option<(Option<i64>, Option<String>)>,
     /// Whether the cluster had `recovery: Automatic` when the records were listed.
     automatic: bool,

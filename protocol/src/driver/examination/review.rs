@@ -212,7 +212,7 @@ pub fn review_with(
     preview((intent, terms), false, (Some(read), owner_gone), &facts).review
 }
 
-/// the intent to review, in which a rollback's candidate is the table under its present name. Also what the record's
+/// The intent to review, in which a rollback's candidate is the table under its present name. Also what the record's
 /// history says against the operation.
 pub fn where_retained(intent: &Intent, terms: &Terms, read: &AuthorityRead) -> (Intent, Option<Finding>) {
     let Preview { review, examined, .. } =
@@ -222,7 +222,7 @@ pub fn where_retained(intent: &Intent, terms: &Terms, read: &AuthorityRead) -> (
     (Intent { names: examined.names, ..intent.clone() }, against)
 }
 
-/// V-4: leaves in the answer of an admission what the holders show, if the target is placed. [`review_with`] does that itself.
+/// Leaves in the answer of an admission what the holders show, if the target is placed (V-4). [`review_with`] does that itself.
 pub fn where_placed(
     intent: &Intent,
     terms: &Terms,
@@ -300,7 +300,7 @@ fn standing(
     Standing::Held
 }
 
-/// H-2: the target no longer is what a completed operation published, or not every member could say.
+/// The target no longer is what a completed operation published, or not every member could say (H-2).
 pub(crate) fn drifted(slot: &FullSlot, answer: &MembersAnswer) -> Option<Finding> {
     let payload = &slot.record.payload;
     let target = &payload.names.target;
@@ -333,7 +333,7 @@ pub(crate) fn expired(intent: &Intent) -> Option<Finding> {
     intent.deadline_passed.then(|| Rule::Api.blocks(ErrorCode::AdmissionDeadline, message))
 }
 
-/// C-8: who holds the slot, for people.
+/// Who holds the slot, for people (C-8).
 pub(crate) fn held_by(slot: &FullSlot) -> Finding {
     let payload = &slot.record.payload;
     let holder = match slot.record.is_move() {

@@ -267,7 +267,7 @@ pub(super) fn checks(it: &Examination<'_>, found: &mut Examined) -> Result<(), S
 
 /// The reads that admission and the last check share.
 impl<'a> Examination<'a> {
-    /// Y-6: a rebuild deals with the writers itself. Inserts that its pause refuses must not hold up the switch.
+    /// A rebuild deals with the writers itself (Y-6). Inserts that its pause refuses must not hold up the switch.
     pub(super) fn activity(&self) -> Option<&'a ActivityAnswer> {
         self.facts.activity.as_ref().filter(|_| self.terms.rebuild.is_none())
     }

@@ -1,4 +1,4 @@
-//! V-1: when a round writes the record, what it writes, and the compare-and-swap.
+//! Decides when a round writes the record and what it writes, and makes the compare-and-swap (V-1).
 
 use super::Request;
 use super::look::Held;
@@ -145,7 +145,7 @@ impl Change {
     }
 }
 
-/// the live table on each member. One without it keeps the identity that it had, or gets that of its shard.
+/// The live table on each member. One without it keeps the identity that it had, or gets that of its shard.
 fn bound_tables(held: &Held, survey: &Survey<'_>) -> Result<Vec<MemberTables>, Finding> {
     let members = &survey.inventory.members;
     let before = |member: &Member| {
@@ -171,7 +171,7 @@ fn bound_tables(held: &Held, survey: &Survey<'_>) -> Result<Vec<MemberTables>, F
 }
 
 impl Held {
-    /// C-2, C-3, C-6: only a verified write gives permits.
+    /// Only a verified write gives permits (C-2, C-3, C-6).
     pub(super) async fn write(
         &mut self,
         record: FullRecord,

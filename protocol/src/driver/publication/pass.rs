@@ -88,7 +88,7 @@ impl Pass {
         slot.record.payload.owner.kube_uid != self.intent.owner.kube_uid
     }
 
-    /// U-3: the tables whose records must be held while this one is published. Known once it has passed its checks.
+    /// The tables whose records must be held while this one is published (U-3). Known once it has passed its checks.
     pub(crate) fn guests(&self) -> Vec<TableName> {
         self.terms.guests.iter().chain(&self.admission.guests).cloned().collect()
     }
@@ -143,7 +143,7 @@ impl Pass {
         self.set.note(Some(slot));
     }
 
-    /// D-5: the wait counts from this observer's first read of the version.
+    /// The wait counts from this observer's first read of the version (D-5).
     pub(crate) fn remember(&mut self, slot: &FullSlot, tick: &Tick) {
         if self.memory.seen.is_none_or(|(version, _)| version != slot.version) {
             self.memory.seen = Some((slot.version, tick.now.boot_ms));

@@ -1,4 +1,4 @@
-//! S-1 to S-5: what one pass over a set does next.
+//! Decides what one pass over a set does next (S-1 to S-5).
 //!
 //! Each table has its own driver, which stops at every [`Gate`]. The coordinator sees the records and where the drivers stand.
 //! It opens gates, and writes the two decisions. An attempt begins and is decided within one pass, so an undecided one that a
@@ -16,7 +16,7 @@ use crate::types::phase::Phase;
 pub(crate) enum Role {
     /// The object asks to publish it.
     Published,
-    /// U-3: a new attempt must hold its record.
+    /// A new attempt must hold its record (U-3).
     Guest,
     /// A record of the set names it.
     Named,
@@ -195,7 +195,7 @@ impl Coordinator {
         match self.standing(at) {
             Some((first, Standing::Committed(commit))) => self.go_forward(first, commit),
             Some((_, Standing::Aborted)) if is_prepared => Step::Write(at, Change::Release),
-            // S-3: who serves no object has to watch the set first.
+            // Who serves no object has to watch the set first (S-3).
             Some((_, Standing::Undecided)) if self.enlisted().is_empty() => Step::Finish(Outcome::Unfinished),
             Some((first, Standing::Undecided)) => {
                 self.prepare(first).filter(|_| !stopping).unwrap_or(Step::Write(first, Change::Release))
@@ -218,7 +218,7 @@ impl Coordinator {
         self.admit()
     }
 
-    /// S-1: every table passes admission, checks and approval before any record is taken.
+    /// Every table passes admission, checks and approval before any record is taken (S-1).
     fn admit(&mut self) -> Step {
         let enlisted = self.enlisted();
         let those = |run: Run| self.which(|table| table.role != Role::Named && table.run == run);
@@ -233,7 +233,7 @@ impl Coordinator {
         if self.approved.is_none() {
             return Step::Approve;
         }
-        // these tables are admitted again under their candidate names.
+        // These tables are admitted again under their candidate names.
         if !staging.is_empty() {
             self.approved = None;
             return Step::Open(staging);
@@ -265,13 +265,13 @@ impl Coordinator {
         if let Some(next) = enlisted.iter().find(|at| self.tables[**at].run == Run::At(Gate::Admitted)) {
             return Some(self.take(*next, Some(first_taken)));
         }
-        // the last checks begin only now, with every record held.
+        // The last checks begin only now, with every record held.
         let unchecked =
             self.which(|table| table.role == Role::Published && table.run == Run::At(Gate::Taken));
         if !unchecked.is_empty() {
             return Some(Step::Open(unchecked));
         }
-        // S-2: a driver stands at these gates only over a record that it has taken and read back in this attempt.
+        // A driver stands at these gates only over a record that it has taken and read back in this attempt (S-2).
         let is_ready = |table: &Table| {
             table.run == Run::At(if table.role == Role::Guest { Gate::Taken } else { Gate::Checked })
         };
@@ -286,7 +286,7 @@ impl Coordinator {
         let mut held = Vec::new();
         for slot in &commit.slots {
             let found = self.find(slot).and_then(|at| Some((at, self.tables[at].view.as_ref()?)));
-            // S-5: a version from before the attempt would pass for a record that has been freed.
+            // A version from before the attempt would pass for a record that has been freed (S-5).
             let Some((at, view)) = found.filter(|(_, view)| view.version >= slot.version) else {
                 return Step::Finish(Outcome::Stale);
             };

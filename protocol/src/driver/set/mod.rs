@@ -33,7 +33,7 @@ use approval::Demand;
 use pass::Pass;
 
 impl SetTracker {
-    /// G-4: a verdict that concerns the set took effect.
+    /// A verdict that concerns the set took effect (G-4).
     pub fn note_verdict(&mut self) {
         self.tables.values_mut().for_each(Tracker::note_verdict);
     }
@@ -59,7 +59,7 @@ impl SetTracker {
     }
 }
 
-/// S-1: whether these tables can be one set.
+/// Whether these tables can be one set (S-1).
 ///
 /// # Errors
 /// `SPEC_INVALID`, naming the table.
@@ -105,7 +105,7 @@ pub async fn reconcile<C: ControlTable, K: Catalog, D: Ddl, O: Owners, E: Enviro
     publish(tables, Some(demand), tracker, ports, hold, written).await
 }
 
-/// U-3: runs one pass for a publication that has guests. It keeps its own approval.
+/// Runs one pass for a publication that has guests (U-3). It keeps its own approval.
 pub(super) async fn reconcile_alone(
     mut request: Request<'_>,
     tracker: &mut Tracker,
@@ -160,7 +160,7 @@ async fn publish(
     conclusion
 }
 
-/// S-4: takes a committed set forward from the records alone. `like` names one of its targets.
+/// Takes a committed set forward from the records alone (S-4). `like` names one of its targets.
 pub(super) async fn carry(
     (set, like): (Digest, Intent),
     tracker: &mut SetTracker,

@@ -123,7 +123,7 @@ impl Pass {
         }
     }
 
-    /// H-2: a set that has ended in another Kubernetes cluster is reported under the ids that it had there.
+    /// A set that has ended in another Kubernetes cluster is reported under the ids that it had there (H-2).
     fn recognize(&mut self) {
         let asked = (0..self.tables.len()).take_while(|at| self.role(*at) == Role::Published);
         let earlier =

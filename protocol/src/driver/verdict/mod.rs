@@ -51,12 +51,12 @@ pub struct SlotName {
     pub database: String,
     /// Target.
     pub target: String,
-    /// B-1: counts only where the catalog lacks the column.
+    /// Counts only where the catalog lacks the column (B-1).
     pub declared_internal_replication: bool,
 }
 
 impl SlotName {
-    ///
+    /// Gives the key of the target's Keeper record.
     pub fn key(&self) -> String {
         target_key(self.root, &self.cluster, &self.database, &self.target).to_string()
     }
@@ -191,14 +191,14 @@ async fn inspect(
     }
     let deadlines_past = deadlines_past(record, deadlines, memory, now);
     let inventory = inventory(&name.cluster, name.declared_internal_replication, &members);
-    // P-6: the tables of a recovering replica prove nothing. That may be a new server, which the record does not know yet.
+    // The tables of a recovering replica prove nothing (P-6). That may be a new server, which the record does not know yet.
     if let Some(database) = &database {
         let current = inventory.as_ref().unwrap_or(&record.payload.inventory);
         if let Some(finding) = database.recovering(&format!("database: {}", name.database), current).pop() {
             return Err(finding);
         }
     }
-    // V-4: the same evidence as the publication sees.
+    // The same evidence as the publication sees (V-4).
     record.narrow(&mut members);
     if let Some(rows) = &mut rows {
         record.extension.others.narrow_queue(rows);
@@ -249,7 +249,7 @@ pub async fn pass_after<C: ControlTable, K: Catalog, D: Ddl, P: Processes, E: En
     afresh.deadlines_past |= waits.are_over(&afresh.slot.record, deadlines, begun);
     let now = ports.environment.now();
     let judged = apply(verdict, &afresh, now);
-    // J-4: the binding row first, by its own CAS.
+    // The binding row first, by its own CAS (J-4).
     if let (Ok(next), Decision::Rebound(_)) = (&judged, &verdict.decision)
         && let Some(outcome) = binding::ensure(name.root, &next.cluster(), memory, ports).await
     {
@@ -258,7 +258,7 @@ pub async fn pass_after<C: ControlTable, K: Catalog, D: Ddl, P: Processes, E: En
     store(&afresh, judged, now, memory, ports.control).await
 }
 
-/// B-6, C-13: every member must answer, from the facade of this root, and answer the same.
+/// Every member must answer, from the facade of this root, and answer the same (B-6, C-13).
 pub(super) fn agreed_row(root: RootId, read: &AuthorityRead) -> Result<Option<&VersionedRow>, Finding> {
     is_of_root(root, read)?;
     if let Some(finding) = read_failures(&read.failures) {
@@ -284,7 +284,7 @@ fn malformed(error: &RecordError) -> Finding {
     Rule::C9.blocks(ErrorCode::AuthorityMalformed, error.to_string())
 }
 
-/// J-3: asked only where a fence can be cleared.
+/// Asked only where a fence can be cleared (J-3).
 async fn running<P: Processes>(record: &Record, processes: &P) -> Option<bool> {
     if !record.phase.is_final() {
         return None;
@@ -309,7 +309,7 @@ pub(crate) fn ask(name: &SlotName, record: &FullRecord) -> MembersAsk {
     }
 }
 
-/// D-5: by this observer's monotonic clock, from its first read of this version. Every dispatch of the operation counts
+/// By this observer's monotonic clock, from its first read of this version (D-5). Every dispatch of the operation counts
 /// (J-2), on a final slot those that fence a name (J-3), each by the timeout that it was sent under.
 fn deadlines_past(record: &Record, today: Deadlines, memory: &Memory, now: Now) -> bool {
     let sent = waits::awaited(record).into_iter().map(|(_, timeout_ms)| timeout_ms);

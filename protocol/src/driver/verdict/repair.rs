@@ -1,4 +1,4 @@
-//! one pass over a `Finish` or `Revert` verdict, and what a person should know before giving one.
+//! Applies a `Finish` or `Revert` verdict, and finds what a person should know before giving one.
 
 use super::{Outcome, Ports, SlotName, already_applied, inspect, no_record, store, wait};
 use crate::admission::checks::ContentAnswer;
@@ -40,7 +40,7 @@ pub async fn pass_repair<C: ControlTable, K: Catalog, D: Ddl, P: Processes, E: E
     store(&afresh, judge(verdict, &afresh, now), now, memory, ports.control).await
 }
 
-/// the writers of the new table, and where it misses convergence, `rows` or what was checked. A `Finish` verdict accepts all of that.
+/// The writers of the new table, and where it misses convergence, `rows` or what was checked. A `Finish` verdict accepts all of that.
 ///
 /// Empty if every member serves the new table already, or if a verdict would be refused anyway.
 pub async fn differences<K: Catalog>(

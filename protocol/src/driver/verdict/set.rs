@@ -1,4 +1,4 @@
-//! S-4: a `Revert` verdict on any table of a set stores the set's second decision, in the set's first record.
+//! A `Revert` verdict on any table of a set stores the set's second decision, in the set's first record (S-4).
 
 use super::outcome::undecided;
 use super::{Outcome, Ports, SlotName, agreed, store};

@@ -1,4 +1,4 @@
-//! where each member has its two tables. Nothing is repaired unless that is known of all members.
+//! Finds where each member has its two tables. Nothing is repaired unless that is known of all members.
 
 use super::refuse;
 use crate::admission::new_table::Place;

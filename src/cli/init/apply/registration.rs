@@ -1,4 +1,4 @@
-//! The PublicationCluster. One that exists keeps its spec, and gains only what `--rebuilds`, `--hold-writers` and `--sql-requests` ask for.
+//! Creates the PublicationCluster. One that exists keeps its spec, and gains only what `--rebuilds`, `--hold-writers` and `--sql-requests` ask for.
 
 use super::Stop;
 use super::object::{Home, Object};

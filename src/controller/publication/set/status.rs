@@ -64,7 +64,7 @@ pub(crate) fn project(
     }
 }
 
-/// C-14: what the status shows before the set commits. The first table's row has the version of its record.
+/// What the status shows before the set commits (C-14). The first table's row has the version of its record.
 pub(super) fn witness(
     set: &ExtendedSet,
     (operation, root, version): (&str, RootId, u64),

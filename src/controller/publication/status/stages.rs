@@ -95,7 +95,7 @@ pub(crate) fn conditions(
     c.finish()
 }
 
-/// C-14: what is known when the witness is written.
+/// What is known when the witness is written (C-14).
 pub(crate) fn witnessed(old: &[Condition], generation: Option<i64>, now: &Time) -> Vec<Condition> {
     let mut c = Conditions::new(old, generation, now.clone());
     c.admitted(&[]);
@@ -353,7 +353,7 @@ fn outcomes(record: &Record, facts: &Facts<'_>, room: Room) -> String {
     joined(&all, ", ", room.condition)
 }
 
-/// F-2: completed, and another operation has the slot by now.
+/// Completed, and another operation has the slot by now (F-2).
 fn listed(c: &mut Conditions<'_>) {
     const TEXT: &str = "the Keeper record's history lists this publication as completed";
     c.admitted(&[]);
@@ -377,7 +377,7 @@ fn summary(
         None if has_lost_old_table(facts) => (Word::Published.into(), format!("{PUBLISHED}; {NO_ROLLBACK}")),
         None => (Word::Published.into(), PUBLISHED.to_owned()),
     };
-    // H-2: published once; what it is by now is another matter.
+    // Published once; what it is by now is another matter (H-2).
     let but = !facts.report.findings.is_empty();
     match new.outcome {
         Some(Outcome::Succeeded) => {
@@ -400,7 +400,7 @@ fn summary(
     }
 }
 
-/// H-2: that another object published this, if one did. A slot that has gone on does not say which one.
+/// That another object published this, if one did (H-2). A slot that has gone on does not say which one.
 fn repeated(old: &ClusterPublicationStatus, facts: &Facts<'_>) -> Option<String> {
     let Some(slot) = &facts.report.slot else {
         const EARLIER: &str = "an earlier object published this candidate, and another operation has used the Keeper record since";

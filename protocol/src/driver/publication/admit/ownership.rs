@@ -61,7 +61,7 @@ fn own_slot(pass: &mut Pass, slot: FullSlot, missing: Option<Finding>, tick: &Ti
     pass.report.converged = true;
     match slot.record.phase {
         Phase::Completed if pass.intent.witnessed.is_some() => Then::done(End::Succeeded),
-        // H-2: asked again by another object with the same invocation: report, and look whether it still holds.
+        // Asked again by another object with the same invocation: report, and look whether it still holds (H-2).
         Phase::Completed => {
             let ask = pass.ask(slot.record.all_names());
             Stage::LookingBack(LookingBack { slot }).asks(PortCall::members(ask))
@@ -72,7 +72,7 @@ fn own_slot(pass: &mut Pass, slot: FullSlot, missing: Option<Finding>, tick: &Ti
             may_take(pass, Some(slot), missing, tick)
         }
         Phase::Prepared => match missing {
-            // C-10: a member that cannot be read is no reason to release, but deletion and a deadline are.
+            // A member that cannot be read is no reason to release, but deletion and a deadline are (C-10).
             Some(finding) if !pass.gives_up() && pass.intent.denied.is_none() => finding.into(),
             _ => Then::Prepared(slot),
         },
@@ -83,7 +83,7 @@ fn own_slot(pass: &mut Pass, slot: FullSlot, missing: Option<Finding>, tick: &Ti
 fn foreign_slot(pass: &mut Pass, slot: FullSlot, missing: Option<Finding>, tick: &Tick) -> Then {
     let listed = slot.record.payload.recent.iter().rev().find(|r| r.operation == pass.intent.operation);
     match listed.map(|r| r.ending) {
-        // F-2: an operation listed as completed reports success, wherever the slot is now.
+        // An operation listed as completed reports success, wherever the slot is now (F-2).
         Some(Ending::Completed) => {
             pass.admission.listed = Listed::of(&slot, pass.intent.operation).map(Box::new);
             return Then::done(End::Succeeded);
@@ -104,7 +104,7 @@ fn foreign_slot(pass: &mut Pass, slot: FullSlot, missing: Option<Finding>, tick:
         return OtherSet::begin(pass, slot, missing.as_ref(), tick);
     }
 
-    // B-5: nothing is taken over while a member's view of the slot is missing.
+    // Nothing is taken over while a member's view of the slot is missing (B-5).
     if let (Phase::Prepared, Some(finding), None) = (slot.record.phase, &missing, expired(&pass.intent)) {
         return FirstLook::before_ending(pass, vec![finding.clone()]);
     }
@@ -151,7 +151,7 @@ pub(super) fn may_take(
     Admitting { slot, facts: Box::default() }.judge(pass, tick)
 }
 
-/// C-10: a PREPARED write that got no response could still land and take the slot for a failed object. So the slot is
+/// A PREPARED write that got no response could still land and take the slot for a failed object (C-10). So the slot is
 /// first taken and released: the late write then no longer matches its version.
 fn fail_expired(pass: &mut Pass, slot: Option<&FullSlot>, expired: Finding, tick: &Tick) -> Then {
     let version = slot.map(|slot| slot.version);

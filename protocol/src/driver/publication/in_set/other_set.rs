@@ -1,4 +1,4 @@
-//! S-3, S-5: what a publication, another set or the upkeep does about a record that a set holds.
+//! Decides what a publication, another set or the upkeep does about a record that a set holds (S-3, S-5).
 
 use super::gates;
 use crate::driver::intent::Intent;
@@ -27,13 +27,13 @@ const SET_BACK: &str = "the target's Keeper record is held by a set whose record
 pub struct Met {
     /// The target whose record a set or another Kubernetes cluster holds, if the pass waits for that.
     pub waited_for: Option<TableName>,
-    /// S-3: undecided sets that the pass has aborted.
+    /// Undecided sets that the pass has aborted (S-3).
     pub reset: u32,
-    /// U-3: those of them that held the record of a guest, or of a table with references from or to it.
+    /// Those of them that held the record of a guest, or of a table with references from or to it (U-3).
     pub reference_resets: u32,
-    /// U-3: the record of a guest is held by another operation.
+    /// The record of a guest is held by another operation (U-3).
     pub(crate) guest_is_held: bool,
-    /// S-2: another process has got ahead of this pass over a set. A status write now would cost it its own (C-14).
+    /// Another process has got ahead of this pass over a set (S-2). A status write now would cost it its own (C-14).
     #[doc(hidden)]
     pub yields: bool,
     writes: u32,
@@ -103,7 +103,7 @@ fn judge_set(pass: &mut Pass, slot: FullSlot, first: Option<&FullSlot>, tick: &T
     }
 }
 
-/// S-3: by this process's monotonic clock, from its first read of the attempt.
+/// By this process's monotonic clock, from its first read of the attempt (S-3).
 fn has_stood_still(retries: &mut Retries, first: &FullSlot, tick: &Tick) -> bool {
     let (attempt, now) = (first.record.fence, tick.now.boot_ms);
     retries.watched.take_if(|(watched, _)| *watched != attempt);
@@ -118,7 +118,7 @@ fn clear(pass: &mut Pass, slot: &FullSlot, aborts: bool, tick: &Tick) -> Then {
     Writing::begin(pass, Some(slot), released, None, After::Cleared { aborts }, tick)
 }
 
-/// S-4: the upkeep leaves a committed set to its object for as long as that exists, or makes progress.
+/// The upkeep leaves a committed set to its object for as long as that exists, or makes progress (S-4).
 fn carry_set(pass: &mut Pass, slot: FullSlot, tick: &Tick) -> Then {
     let payload = &slot.record.payload;
     if tick.now.wall_ms < payload.updated_ms.saturating_add(SET_STANDSTILL_MS) {

@@ -1,4 +1,4 @@
-//! What a reconcile contributes to the audit receipt.
+//! Collects what a reconcile contributes to the audit receipt.
 
 use super::report::Report;
 use crate::receipt::{Look, Scene, last_look, words};

@@ -52,7 +52,7 @@ pub struct Report {
     pub end: End,
     /// The slot as last verified or read, when this operation holds it.
     pub slot: Option<Slot>,
-    /// F.
+    /// Says what the evidence shows (F).
     pub class: Option<Classification>,
     /// Reasons, worst first.
     pub findings: Vec<Finding>,
@@ -64,7 +64,7 @@ pub struct Report {
     pub queues: BTreeMap<u64, QueueView>,
     /// The statement in progress takes longer than it should: who is waited for, and why. It decides nothing.
     pub stuck: Option<Stuck>,
-    /// J-1: digest of the evidence of this observation.
+    /// Digest of the evidence of this observation (J-1).
     pub evidence: Option<Digest>,
     /// Why nothing was begun, although nothing is wrong.
     pub held: Option<Held>,

@@ -29,7 +29,7 @@ pub struct Tracker {
     history: Option<(Digest, Vec<Look>)>,
     /// When a pass last read the record and found that an older object goes first (monotonic).
     behind_ms: Option<u64>,
-    /// U-3: the publication has been found to run as a set, with guests.
+    /// The publication has been found to run as a set, with guests (U-3).
     pub(in crate::driver) set: Option<SetTracker>,
 }
 
@@ -42,7 +42,7 @@ pub struct SetTracker {
 }
 
 impl Tracker {
-    /// G-4: a verdict that concerns the object took effect.
+    /// A verdict that concerns the object took effect (G-4).
     pub fn note_verdict(&mut self) {
         self.changes.verdict = true;
     }
@@ -67,7 +67,7 @@ impl Tracker {
         self.conclude(object, Report { requeue, converged, ..Report::of_nothing(end, findings) })
     }
 
-    /// C-8: an object that was found ready, and still waits behind an older one, asks no server.
+    /// An object that was found ready, and still waits behind an older one, asks no server (C-8).
     ///
     /// This process must have seen that in the record, because the status may be older than a slot that the object took. It
     /// reads the record again from time to time: a write that got no response may have taken the slot since.
@@ -87,7 +87,7 @@ impl Tracker {
         })
     }
 
-    /// G-4: tells the coming pass whether it may retry a failed DROP.
+    /// Tells the coming pass whether it may retry a failed DROP (G-4).
     pub(in crate::driver) fn before_pass(&mut self, object: &ObjectState, intent: &mut Intent, inputs: &str) {
         // A change that comes with a new request is part of it. Only the request is tied to the failed statement.
         let requested = object.retry.new_request(object).is_some();

@@ -144,7 +144,7 @@ impl Repairing {
             return wait(pass, Rule::Q1.blocks(ErrorCode::VerdictStale, message), tick);
         }
         let Some(orders) = orders(&record, &batch, tick) else { return Then::halt() };
-        // Y-6: the new table of a rebuild takes inserts as soon as one replica serves it.
+        // The new table of a rebuild takes inserts as soon as one replica serves it (Y-6).
         let checks =
             batch.publishes && repair.ordered_by != Orderer::Verdict && record.extension.rebuild.is_none();
         record.extension.repair =
@@ -162,7 +162,7 @@ pub(super) fn repairs(pass: &Pass) -> bool {
     pass.terms.automatic_repair || pass.extension.repair.is_some() || pass.extension.rebuild.is_some()
 }
 
-/// whether a statement without an entry is no longer waited for. Safety does not depend on it, so any clock will do.
+/// Whether a statement without an entry is no longer waited for. Safety does not depend on it, so any clock will do.
 fn is_given_up(record: &FullRecord, seen_for_ms: u64, tick: &Tick) -> bool {
     record.last_dispatch().is_some_and(|last| {
         let age_ms = seen_for_ms.max(tick.now.wall_ms.saturating_sub(last.at_ms));
@@ -170,7 +170,7 @@ fn is_given_up(record: &FullRecord, seen_for_ms: u64, tick: &Tick) -> bool {
     })
 }
 
-/// a cleanup statement is fenced by the next one, so whoever repairs need not wait for it either.
+/// A cleanup statement is fenced by the next one, so whoever repairs need not wait for it either.
 pub(super) fn skips_cleanup_wait(pass: &Pass, record: &FullRecord, seen_for_ms: u64, tick: &Tick) -> bool {
     repairs(pass) && record.phase.is_cleanup() && is_given_up(record, seen_for_ms, tick)
 }
@@ -234,7 +234,7 @@ fn pause(pass: &Pass, slot: &FullSlot, batch: &Batch, rest_ms: u64) -> Then {
     Then::end(end, vec![finding], Requeue::AfterMs(rest_ms.max(PAUSE_MS_MIN)))
 }
 
-/// F-3: what may pass by itself blocks only after its grace.
+/// What may pass by itself blocks only after its grace (F-3).
 fn wait(pass: &mut Pass, finding: Finding, tick: &Tick) -> Then {
     let since = *pass.memory.trouble_since.get_or_insert(tick.now.boot_ms);
     let lasts = tick.now.boot_ms.saturating_sub(since) > UNOBSERVED_GRACE_MS;
@@ -262,7 +262,7 @@ fn for_status(pass: &Pass, mut finding: Finding) -> Finding {
     finding
 }
 
-/// whether the operation would stop here, and has stored what it can.
+/// Whether the operation would stop here, and has stored what it can.
 fn has_stopped(decided: &Step, given_up: bool) -> bool {
     let stops = match decided.class {
         Classification::OutcomeUnknown(Cause::Queue(QueueDoubt::NotFound)) => given_up,
@@ -274,7 +274,7 @@ fn has_stopped(decided: &Step, given_up: bool) -> bool {
     stops && matches!(decided.decision, Decision::Wait | Decision::FailClosed)
 }
 
-/// each statement has a token of its own, and so a query id of its own.
+/// Each statement has a token of its own, and so a query id of its own.
 fn orders(record: &FullRecord, batch: &Batch, tick: &Tick) -> Option<Vec<LocalOrder>> {
     let (operation, step) = (record.operation, batch.repair.steps.len());
     let numbered = batch.statements.iter().zip(0..);

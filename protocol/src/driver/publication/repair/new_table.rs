@@ -1,4 +1,4 @@
-//! reads the new table once more before it becomes the target anywhere: writers, convergence, rows and content version.
+//! Reads the new table once more before it becomes the target anywhere: writers, convergence, rows and content version.
 
 use super::write_if_unchanged;
 use crate::admission::activity::ActivityAnswer;
