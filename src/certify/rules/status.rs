@@ -106,7 +106,7 @@ mod tests {
     #[test]
     fn a_preview_with_a_workload_is_never_resumed() {
         let may_resume = |mut status: Value| {
-            status["conditions"] = json!([{"type": "Ready", "reason": "Suspended"}]);
+            status["conditions"] = json!([{"type": "Ready", "status": "False", "reason": "Suspended", "message": "", "lastTransitionTime": "2026-01-01T00:00:00Z"}]);
             serde_json::from_value::<Status>(status).unwrap().may_resume().is_ok()
         };
         assert!(may_resume(json!({"warnings": ["other words"]})));
