@@ -9,7 +9,7 @@ const TWO_TABLES: &str = "the comparison of two tables";
 
 /// The caller names the columns of these short rows.
 macro_rules! short_rows {
-    ($($row:ty),*) => { $(impl Read for $row { const OF: &'static str = TWO_TABLES; })* };
+    ($($row:ty),*) => { $(impl Read for $row { const OF: &'static str = TWO_TABLES; const LONG_ANSWER_BYTES_MAX: u64 = 2 << 20;  })* };
 }
 short_rows!(
     u64,

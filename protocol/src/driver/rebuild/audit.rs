@@ -61,7 +61,9 @@ pub(super) async fn audit(
         let ends = group.sealed.as_ref().and_then(|seal| seal.target.as_ref());
         let group = &Group { copied: ends.unwrap_or(&group.copied).clone(), ..Group::default() };
         let rows = late_rows.get_or_insert(0);
-        if let Some(&(server, table)) = own.first().filter(|_| !record.flow.origin.runs_views()) {
+        if let Some(&(server, table)) =
+            own.first().filter(|_| !record.flow.origin.replaces_the_targets_rows())
+        {
             mutations.extend(late_mutations(run.port, copied, server, table).await?);
         }
         let late = own.iter().map(|(server, table)| (left(group, &table.parts).rows, server, table));
@@ -83,7 +85,7 @@ pub(super) async fn audit(
     let hidden = hidden_changes(run.port, record, &snapshot, record.unchecked_since_ms(), doubt).await?;
     late_rows = late_rows.or(hidden.first().map(|_| 0));
     run.record.query_log_missing = asks_the_log && !run.port.logs_queries(before.taken_ms()).await?;
-    if run.record.is_filtered && !run.record.flow.origin.runs_views() {
+    if run.record.is_filtered && !run.record.flow.origin.replaces_the_targets_rows() {
         run.record.rows_left_behind = rows_left_behind(run, &tables).await;
     }
     let sizes = sizes(run, &old_table, &tables).await;

@@ -15,7 +15,7 @@ use crate::rebuild::chunks::sources::{Source, design, prefix_of};
 use crate::rebuild::chunks::unit::Unit;
 use crate::rebuild::method::Method;
 use crate::rebuild::method::copies::Copies;
-use crate::record::rebuild::{Group, Rebuild, Route, StoredViews};
+use crate::record::rebuild::{Group, Origin, Rebuild, Route, StoredViews};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::{Names, ServerUuid};
@@ -76,8 +76,9 @@ impl<'a> Copier<'a> {
 pub(super) const VIEW_CHANGED: &str = "a view or its source changed during the backfill";
 
 fn check_views(record: &Rebuild, snapshot: &TableSnapshot) -> Step<()> {
-    let Some(StoredViews { routes, design: recorded, source_uuids, .. }) = record.flow.origin.views() else {
-        return Ok(());
+    let StoredViews { routes, design: recorded, source_uuids, .. } = match &record.flow.origin {
+        Origin::Views(views) => views,
+        Origin::Target | Origin::Copies => return Ok(()),
     };
     let was_recreated =
         |it: &Route| !source_uuids.is_empty() && snapshot.was_recreated(&it.source, source_uuids);

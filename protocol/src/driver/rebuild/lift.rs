@@ -110,7 +110,7 @@ impl<P: RebuildPorts> Lifting<'_, '_, P> {
         let begun = self.run.port.now();
         let fate = fence(self.run).await?;
         let record = &self.run.record;
-        let sources = record.flow.origin.routes().iter().map(|it| it.source.clone());
+        let sources = record.flow.origin.sources();
         let others = record.feeding_levels().into_iter().flatten().chain(sources).collect();
         let snapshot = self.run.port.snapshot(&SnapshotRequest::hurried(&record.names, others)).await;
         self.note_the_outcome(fate, &snapshot);

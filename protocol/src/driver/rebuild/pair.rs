@@ -57,7 +57,8 @@ impl<'a> Pair<'a> {
 
     /// The target and the sources of a backfill, each once.
     pub(super) fn sources(&self, record: &Rebuild) -> Vec<(&'a Server, &'a Table)> {
-        let is_source = |table: &&Table| record.flow.origin.routes().iter().any(|it| it.source == table.name);
+        let names = record.flow.origin.sources();
+        let is_source = |table: &&Table| names.contains(&table.name);
         let sources = self.server.tables.iter().filter(is_source).map(|table| (self.server, table));
         sources.chain([(self.server, self.tables.old)]).collect()
     }

@@ -200,7 +200,12 @@ impl<P: RebuildPorts> Switch<'_, '_, P> {
                 versions: parts.map(|it| it.version(run.record.counted)),
                 rows: parts.map(Parts::rows),
                 gaps: parts.old.gaps(),
-                target: run.record.flow.origin.runs_views().then(|| Watermark::at_the_end(parts.old)),
+                target: run
+                    .record
+                    .flow
+                    .origin
+                    .replaces_the_targets_rows()
+                    .then(|| Watermark::at_the_end(parts.old)),
                 contents,
                 expiring: expiring_parts(parts.old, copier.server.now_seconds(), copiers.len()),
             });

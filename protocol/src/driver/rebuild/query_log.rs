@@ -8,7 +8,7 @@ use crate::observation::rebuild::{SnapshotRequest, TableSnapshot};
 use crate::rebuild::changes::{void, void_all};
 use crate::rebuild::method::Method;
 use crate::rebuild::writers::query_log::{Seen, Writer};
-use crate::record::rebuild::{Group, Rebuild};
+use crate::record::rebuild::{Group, Origin, Rebuild};
 use crate::sql::parse::TableName;
 use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
@@ -157,7 +157,10 @@ pub(super) async fn hidden_changes(
 ) -> Result<Vec<Logged>, Finding> {
     flush(port).await?;
     let names = &record.names;
-    let copies_the_target = record.flow.origin.views().is_none_or(|it| !it.kept.is_empty());
+    let copies_the_target = match &record.flow.origin {
+        Origin::Views(views) => !views.kept.is_empty(),
+        Origin::Target | Origin::Copies => true,
+    };
     let has_repeated_a_delete =
         record.groups.iter().flat_map(|it| it.copied.values()).any(|it| it.is_inferred);
     // Other engines are copied in whole parts, so the block numbers of an attached one do not matter.

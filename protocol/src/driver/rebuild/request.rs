@@ -64,7 +64,7 @@ impl Request {
 
     /// Whether a backfill must compare the target with the candidate before it replaces any row.
     pub(super) fn guards_history(&self) -> bool {
-        self.flow.origin.runs_views() && !self.accepted.contains(&Risk::LostHistory)
+        self.flow.origin.replaces_the_targets_rows() && !self.accepted.contains(&Risk::LostHistory)
     }
 
     /// Whether the last rows may be copied without a scan of their keys (Y-11).

@@ -6,7 +6,7 @@
 use crate::observation::parts::{Ends, Part, Parts};
 use crate::observation::rebuild::{Server, SnapshotRequest, Table, TableSnapshot};
 use crate::rebuild::table::query;
-use crate::record::rebuild::{Flow, Route, StoredViews};
+use crate::record::rebuild::{Flow, Origin, Route, StoredViews};
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::identity::Names;
 use std::collections::BTreeSet;
@@ -27,18 +27,18 @@ pub(crate) struct Source<'a> {
 
 impl<'a> Source<'a> {
     pub(crate) fn all<K>(flow: &'a Flow<StoredViews, K>, server: &'a Server, target: &'a Table) -> Vec<Self> {
-        let own = Self { table: target, prefix: String::new(), only: flow.origin.views().map(|it| &it.kept) };
+        let (only, routes) = match &flow.origin {
+            Origin::Views(views) => (Some(&views.kept), views.routes.as_slice()),
+            Origin::Target | Origin::Copies => (None, &[][..]),
+        };
+        let own = Self { table: target, prefix: String::new(), only };
         let of_view = |(at, route): (usize, &Route)| {
             Some(Self { table: server.named(&route.source)?, prefix: prefix(at), only: None })
         };
         let collapses = target.engine.trim_start_matches("Replicated") == "CollapsingMergeTree";
         let moving = (collapses && flow.destination.crosses_shards())
             .then(|| Self { prefix: MOVING.to_owned(), ..own });
-        [own]
-            .into_iter()
-            .chain(moving)
-            .chain(flow.origin.routes().iter().enumerate().filter_map(of_view))
-            .collect()
+        [own].into_iter().chain(moving).chain(routes.iter().enumerate().filter_map(of_view)).collect()
     }
 
     /// Adds this source's prefix to each partition id in `blocks`.

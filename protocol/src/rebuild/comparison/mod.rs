@@ -1,5 +1,5 @@
-//! Decides how the new table is checked against the old one. `identity` finds rows that the new keys would merge wrongly, `criteria`
-//! says which values must be equal, and `division` splits a query that is too large.
+//! Decides how the new table is checked against the old one. `identity` plans the search for rows that the new keys would merge
+//! wrongly, `criteria` says which values must be equal, and `division` splits a query that is too large.
 
 pub mod criteria;
 pub mod division;

@@ -7,6 +7,7 @@ use super::Method;
 use super::copies::Copies;
 use super::feed::Feed;
 use super::history::History;
+use crate::record::rebuild::Destination;
 use crate::types::identity::ServerUuid;
 
 /// Where the rows of one method come from.
@@ -88,11 +89,12 @@ impl Method {
 
     /// Gives the `_shard_num` of this server in a query across servers, or 0 if this method has no such query.
     pub fn shard_of(&self, server: &ServerUuid) -> u64 {
-        match &self.input {
-            Input::Copies(copies) => copies.number_of(server),
-            Input::Target | Input::Kept(_) | Input::View(_) => {
-                self.destination.sharding().map_or(0, |it| it.shard_of(server))
+        match (&self.input, &self.destination) {
+            (Input::Copies(copies), _) => copies.number_of(server),
+            (Input::Target | Input::Kept(_) | Input::View(_), Destination::ByKey(sharding)) => {
+                sharding.shard_of(server)
             }
+            (Input::Target | Input::Kept(_) | Input::View(_), Destination::SameShard) => 0,
         }
     }
 }

@@ -326,8 +326,9 @@ impl Method {
 
     /// Whether the candidate must get the rows in the order of their inserts, because its merges prefer the first or the last.
     pub fn is_ordered(&self) -> bool {
-        if !self.reads_the_target() {
-            return self.mirrors();
+        match self.input {
+            Input::View(_) => return self.mirrors(),
+            Input::Target | Input::Copies(_) | Input::Kept(_) => {}
         }
         let new = &self.mapping.new;
         let is_summed = |it: &Column| new.surely_combines(it) && !it.data_type.contains("AggregateFunction(");

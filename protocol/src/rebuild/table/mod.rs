@@ -1,5 +1,5 @@
 //! Reads what ClickHouse shows of one table or view: its columns, engine, keys and TTLs, and the SQL text in them.
-//! Nothing here knows a second table. `side` puts the rest together.
+//! `side` combines these into one description of the old or the new table.
 
 pub(crate) mod aggregates;
 pub(crate) mod block_numbers;

@@ -60,7 +60,16 @@ impl<V> Origin<V> {
         }
     }
 
-    /// Whether the new rows are computed from other tables, so that the target's own rows say nothing about them.
+    /// Whether the target's own rows are not carried over. The author must then accept their loss, or a check must rule it out, and
+    /// the copy's progress says nothing about them.
+    pub(crate) fn replaces_the_targets_rows(&self) -> bool {
+        match self {
+            Self::Views(_) => true,
+            Self::Target | Self::Copies => false,
+        }
+    }
+
+    /// Whether materialized views compute the new rows, so that those are compared with the ledger.
     pub fn runs_views(&self) -> bool {
         match self {
             Self::Views(_) => true,
@@ -80,6 +89,14 @@ impl<V> Origin<V> {
 impl Origin<StoredViews> {
     pub(crate) fn routes(&self) -> &[Route] {
         self.views().map_or(&[], |it| &it.routes)
+    }
+
+    /// The tables besides the target whose rows are copied. Each must also be paused, as the source of a view is for being a feeder.
+    pub(crate) fn sources(&self) -> Vec<TableName> {
+        match self {
+            Self::Views(views) => views.routes.iter().map(|it| it.source.clone()).collect(),
+            Self::Target | Self::Copies => Vec::new(),
+        }
     }
 }
 
@@ -149,14 +166,18 @@ struct Stored<V, K> {
     union: bool,
 }
 
-impl<V: Clone, K: Clone> From<Flow<V, K>> for Stored<V, K> {
+impl<V, K> From<Flow<V, K>> for Stored<V, K> {
     fn from(Flow { origin, destination }: Flow<V, K>) -> Self {
         let (backfill, union) = match origin {
             Origin::Target => (None, false),
             Origin::Views(views) => (Some(views), false),
             Origin::Copies => (None, true),
         };
-        Self { backfill, rebalance: destination.sharding().cloned(), union }
+        let rebalance = match destination {
+            Destination::SameShard => None,
+            Destination::ByKey(sharding) => Some(sharding),
+        };
+        Self { backfill, rebalance, union }
     }
 }
 

@@ -238,7 +238,7 @@ pub(in crate::clickhouse) fn waiting(method: &Method, shard: u64, moved: &ByShar
     );
     let arriving = Rows { method, keys: &Keys::OfNewRows, crosses_shards: false, undeleted: "", new_rows };
     Sql(format!(
-        "SELECT CAST(_partition_id, 'String') AS __partition, min({FIRST_BLOCK}) AS __block FROM {} WHERE {listed} AND {} GROUP BY __partition",
+        "SELECT CAST(_partition_id, 'String') AS __partition, min({FIRST_BLOCK}) FROM {} WHERE {listed} AND {} GROUP BY __partition",
         table(target),
         arriving.has_key(&key, &key),
     ))

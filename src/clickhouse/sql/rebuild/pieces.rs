@@ -6,7 +6,7 @@ use publication_protocol::rebuild::comparison::identity::Value;
 use publication_protocol::sql::parse::TableName;
 
 /// The column of an answer that only says whether there is a row.
-pub(super) const FOUND: &str = "toUInt64(1) AS __found";
+pub(super) const FOUND: &str = "toUInt64(1)";
 
 /// System tables skip other tables only by a condition on one column. So this can select more than the tables, across databases.
 pub(super) fn among(column: &str, tables: &[TableName]) -> String {

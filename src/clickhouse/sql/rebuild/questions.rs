@@ -147,5 +147,5 @@ pub(in crate::clickhouse) fn count(method: &Method, of: &CountOf) -> Sql {
     Sql(format!("SELECT toUInt64(ifNull(({query}), 0)) AS __rows"))
 }
 
-/// The first columns of the row that has a checksum's total.
-const TOTAL: &str = "'total' AS __kind, '' AS __part, toUInt64(0) AS __hour";
+/// The first columns of the row that has a checksum's total. An alias would hide a user's column of that name.
+const TOTAL: &str = "'total', '', toUInt64(0)";

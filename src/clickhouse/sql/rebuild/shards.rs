@@ -41,7 +41,10 @@ pub(super) fn watermark(method: &Method, copied: &ByShard) -> String {
 
 /// Whether the sharding key selects this shard for a row.
 pub(super) fn belongs_to(method: &Method, shard: impl Display) -> String {
-    let Some(sharding) = method.destination.sharding() else { return "1".to_owned() };
+    let sharding = match &method.destination {
+        Destination::ByKey(sharding) => sharding,
+        Destination::SameShard => return "1".to_owned(),
+    };
     let remainder = remainder(&sharding_key(method, sharding), sharding.total_weight());
     let starts = format!("arrayCumSum({:?})", [&[0], sharding.weights.as_slice()].concat());
     format!("({remainder} >= {starts}[{shard}] AND {remainder} < {starts}[{shard} + 1])")

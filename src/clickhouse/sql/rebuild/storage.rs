@@ -110,12 +110,10 @@ pub(in crate::clickhouse) fn losses(method: &Method, step: u64, now_seconds: u64
     let is_null =
         method.filter.as_ref().map_or_else(|| "0".to_owned(), |filter| format!("isNull(({filter}))"));
     let expired = method.criteria.own_expiry.clone().map(|rules| has_expired(&rules, now_seconds));
-    let fate = format!(
-        "multiIf({is_null}, 'null', NOT {matches}, 'unmatched', {} AND NOT {}, 'expired', 'kept')",
-        expired.new, expired.old
-    );
     Sql(format!(
-        "WITH {fate} AS __fate SELECT count(), countIf(__fate = 'unmatched'), countIf(__fate = 'null'), countIf(__fate = 'expired') FROM {}",
+        "SELECT count(), countIf(NOT {matches} AND NOT {is_null}), countIf({is_null}), countIf({matches} AND {} AND NOT {}) FROM {}",
+        expired.new,
+        expired.old,
         sample(method, step, None, "")
     ))
 }

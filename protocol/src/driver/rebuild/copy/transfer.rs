@@ -361,7 +361,7 @@ impl<'a> Batch<'a> {
         for Transfer { group, source, chunk, .. } in &self.transfers {
             chunk.commit(&mut groups[*group], source, after[*group].parts().new);
         }
-        if !method.reads_the_target() {
+        if method.feed().is_some() {
             // A backfill keeps running totals of its checksums (the ledger) for the final comparison. The totals of groups that
             // exchange rows are only ever compared together, so all sums go to the first group.
             groups[self.groups.clone()].iter_mut().for_each(|group| _ = group.ledger.get_or_insert_default());

@@ -1,5 +1,5 @@
-//! The ports through which a rebuild reaches the servers, one for each job. A step names those that it uses. Each method that takes a
-//! list works on its servers side by side, and answers in the same order.
+//! The traits through which a rebuild reaches the servers: one for system tables, the query log, rows, workloads and statements. A
+//! step takes only those that it uses as bounds. A call that gets a list asks its servers at the same time, and answers in that order.
 
 mod queries;
 mod statements;

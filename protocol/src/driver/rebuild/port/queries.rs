@@ -1,4 +1,4 @@
-//! The queries with which the `rebuildUser` reads rows, and their answers.
+//! The queries that read rows, and their answers. They run as the `rebuildUser`, the ClickHouse user that the platform has named for that.
 
 use crate::observation::parts::Ends;
 use crate::rebuild::changes::Partitions;

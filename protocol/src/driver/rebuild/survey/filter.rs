@@ -17,7 +17,7 @@ use crate::types::server_error::{ACCESS_DENIED, QueryError};
 /// A backfill leaves its sources as they are, and checks the history of its target itself.
 pub(super) fn check_risk(request: &Request) -> Result<(), Finding> {
     if request.filter.is_none()
-        || request.flow.origin.runs_views()
+        || request.flow.origin.replaces_the_targets_rows()
         || request.accepted.contains(&Risk::LostHistory)
     {
         return Ok(());

@@ -321,7 +321,7 @@ async fn describe(
     scene: &Scene<'_, impl Tables + Rows>,
     lookups: &[TableName],
 ) -> Result<Description, Finding> {
-    let mut others = Vec::from_iter(scene.flow.origin.routes().iter().map(|it| it.source.clone()));
+    let mut others = scene.flow.origin.sources();
     others.extend(scene.flow.origin.routes().iter().filter_map(|it| it.through.clone()));
     others.extend_from_slice(lookups);
     others.extend(scene.flow.destination.sharding().cloned());
