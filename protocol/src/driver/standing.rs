@@ -101,9 +101,7 @@ pub(crate) fn clearing(member: &View, first: Option<&View>, stood_still: bool) -
 pub(crate) enum Change {
     /// Frees a record of an attempt that did not commit. On an undecided first record this is the abort (S-2).
     Release,
-    /// S-2.
     Commit(Commit),
-    /// S-4.
     Decide(SetEnding),
     /// After the second decision, frees a record for which no statement is left to send.
     Free(SetEnding),

@@ -10,8 +10,6 @@ use crate::wait::Wait;
 use kube::api::ListParams;
 use kube::{Api, ResourceExt};
 
-/// A transition writes its status about this often.
-
 /// The name in `tableplacement/NAME`, as kubectl prints and takes it.
 pub(super) fn named(argument: &str) -> Option<&str> {
     let (kind, name) = argument.split_once('/')?;
@@ -52,6 +50,7 @@ async fn until<T>(
     name: &str,
     mut look: impl FnMut(&TablePlacement) -> Result<Option<T>, Failure>,
 ) -> Result<T, Failure> {
+    // A transition writes its status about this often.
     let mut wait = Wait::every_ms(250);
     loop {
         if let Some(found) = look(&get(api, name).await?)? {

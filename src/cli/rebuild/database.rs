@@ -42,7 +42,10 @@ pub(super) async fn replicate(mut args: Args) -> Result<u8, Stop> {
         }
         note(&format!("\n{}:", subject.table.name()));
         match object(&subject).await {
-            Err(Stop::Refused(why)) => remaining.push(to_be_run(&subject, &why)),
+            Err(Stop::Refused(why)) => {
+                note(&why);
+                remaining.push(command_after(&why, &subject));
+            }
             previewed => ready.extend(previewed?.map(|_| args.target.clone())),
         }
     }
@@ -63,7 +66,10 @@ pub(super) async fn replicate(mut args: Args) -> Result<u8, Stop> {
             Ok(0) => {}
             Ok(NOT_FINISHED) => return Ok(NOT_FINISHED),
             Ok(_) => remaining.push(command("replicate", &subject.table, kube.namespace())),
-            Err(Stop::Refused(why)) => remaining.push(to_be_run(&subject, &why)),
+            Err(Stop::Refused(why)) => {
+                note(&why);
+                remaining.push(command_after(&why, &subject));
+            }
             Err(stop) => return Err(stop),
         }
     }
@@ -117,9 +123,8 @@ async fn consent() -> Result<(), Stop> {
     consent.map_err(|why| Stop::Refused(format!("{why}. Nothing was rebuilt")))
 }
 
-/// Prints why a table is refused, and gives its command, with the risk that the refusal names.
-fn to_be_run(subject: &Subject<'_>, why: &str) -> String {
-    note(why);
+/// Gives the command to print for a refused table, with the risks that the refusal names. The released status has those only as text.
+fn command_after(why: &str, subject: &Subject<'_>) -> String {
     let named = RebuildRisk::VARIANTS.iter().filter(|risk| why.contains(&format!("{risk} to spec.accept")));
     let options = String::from_iter(named.map(|risk| format!(" --accept {risk}")));
     command("replicate", &subject.table, subject.kube.namespace()) + &options

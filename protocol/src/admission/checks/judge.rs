@@ -2,7 +2,7 @@
 
 use super::content::{Content, ContentAnswer, ContentAsk, Subject};
 use super::queries::{Job, Measurement, Planned, Query};
-use super::unmeasured::explain;
+use super::unmeasured::{explain, lacks_connection};
 use super::{Change, CheckTerms};
 use crate::admission::revalidation::Revalidation;
 use crate::record::{Approval, CheckKind, CheckOutcome, CheckResult, Checked, Record};
@@ -31,6 +31,8 @@ pub struct Audit {
     pub references: Vec<crate::admission::references::ReferenceResult>,
     /// Worst first.
     pub findings: Vec<Finding>,
+    /// One of the findings waits for a connection between servers.
+    pub(crate) lacks_connection: bool,
 }
 
 impl Audit {
@@ -61,6 +63,7 @@ pub fn audit(subject: &Subject<'_>, terms: &CheckTerms, answer: &ContentAnswer) 
         approval_digest: None,
         references: Vec::new(),
         findings: Vec::new(),
+        lacks_connection: false,
     };
     if !ask.words.is_empty() {
         audit.checked.own = Some(content.own);
@@ -76,6 +79,7 @@ pub fn audit(subject: &Subject<'_>, terms: &CheckTerms, answer: &ContentAnswer) 
         // One report, when all results are there: an author should not have to fix them one at a time.
         let message = format!("checks: running {running} of {}", terms.list.len());
         audit.findings = vec![Rule::R1.waits(ErrorCode::ChecksRunning, message)];
+        audit.lacks_connection = false;
     }
     if audit.is_passed() && terms.approval.applies(&audit.checked.results) {
         let digest = audit.checked.approval_digest();
@@ -120,6 +124,8 @@ impl Audit {
             let is_denied = matches!(measurement, Some(Err(super::Unmeasured::User(why))) if why.code == ErrorCode::ReferenceDenied);
             let finding = Finding::new(severity, ErrorCode::CheckNotRun, Rule::R1.id(), message);
             self.findings.push(finding.because(is_denied.then_some(FindingCause::CheckUserUnreadable)));
+            let scan = queries.first().map(|query| &query.scan);
+            self.lacks_connection |= matches!(measurement, Some(Err(why)) if lacks_connection(why, scan));
             self.not_run.insert(check.name.clone(), why);
         }
         if result.result != CheckOutcome::Passed && !queries.is_empty() {

@@ -16,7 +16,7 @@ pub use judge::{Audit, audit, recheck};
 pub(crate) use judge::{approval, unapproved};
 pub use orphans::{Keys, Orphans};
 pub use queries::{Job, Measured, Measurement, Query, Reading, Rest, Scan, Source, Unmeasured};
-pub(crate) use unmeasured::{explain, waits_for_connection};
+pub(crate) use unmeasured::{explain, lacks_connection};
 
 use crate::record::{Approval, CheckKind, CheckOutcome, CheckResult};
 

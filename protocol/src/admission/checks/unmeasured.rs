@@ -3,7 +3,7 @@
 use super::queries::{Scan, Unmeasured};
 use crate::observation::failure::{ReadFailure, Silence};
 use crate::observation::unread::read_failure;
-use crate::types::finding::{Finding, Severity};
+use crate::types::finding::Severity;
 use crate::types::server_error::*;
 
 const OVER_TIME: &str = "it ran longer than the PublicationCluster's checks.timeoutSeconds";
@@ -11,11 +11,24 @@ const OVER_MEMORY: &str =
     "it needed more than the PublicationCluster's checks.maxMemoryBytes, or than the server had";
 const BETWEEN_SHARDS: &str =
     "it must compare the rows of all shards, and this server cannot query the other shards";
-const NO_CONNECTION: &str = "this server cannot reach another one that the query reads";
 
 /// Whether a check waits for a connection between servers. Only time tells a restart from a wrong address.
-pub(crate) fn waits_for_connection(finding: &Finding) -> bool {
-    finding.severity == Severity::Wait && finding.message.contains(NO_CONNECTION)
+pub(crate) fn lacks_connection(why: &Unmeasured, scan: Option<&Scan>) -> bool {
+    let Unmeasured::Query(_, ReadFailure::NoAnswer(Silence::Server(code))) = why else { return false };
+    let of_connections = [
+        ATTEMPT_TO_READ_AFTER_EOF,
+        DNS_ERROR,
+        SOCKET_TIMEOUT,
+        NETWORK_ERROR,
+        ALL_CONNECTION_TRIES_FAILED,
+        NO_REMOTE_SHARD_AVAILABLE,
+    ];
+    of_connections.contains(code) && (reads_other_shards(scan) || matches!(scan, Some(Scan::Sql(..))))
+}
+
+fn reads_other_shards(scan: Option<&Scan>) -> bool {
+    matches!(scan, Some(Scan::Duplicates(_, _, Some(_))))
+        || matches!(scan, Some(Scan::Orphans(it)) if it.child.iter().chain(&it.parent).any(|keys| keys.cluster.is_some()))
 }
 
 /// The reason, and whether it may pass by itself.
@@ -25,25 +38,19 @@ pub(crate) fn explain(why: &Unmeasured, scan: Option<&Scan>) -> (Severity, Strin
         Unmeasured::Query(member, failure) => (member, *failure),
     };
     let sql = matches!(scan, Some(Scan::Sql(..)));
-    let across = matches!(scan, Some(Scan::Duplicates(_, _, Some(_))))
-        || matches!(scan, Some(Scan::Orphans(it)) if it.child.iter().chain(&it.parent).any(|keys| keys.cluster.is_some()));
     let reason = match failure {
         ReadFailure::NoAnswer(Silence::TimedOut | Silence::Server(TIMEOUT_EXCEEDED | TOO_SLOW)) => {
             OVER_TIME.to_owned()
         }
         ReadFailure::NoAnswer(Silence::Server(MEMORY_LIMIT_EXCEEDED)) => OVER_MEMORY.to_owned(),
-        ReadFailure::Credentials | ReadFailure::AccessDenied | ReadFailure::BetweenMembers if across => {
+        ReadFailure::Credentials | ReadFailure::AccessDenied | ReadFailure::BetweenMembers
+            if reads_other_shards(scan) =>
+        {
             BETWEEN_SHARDS.to_owned()
         }
-        ReadFailure::NoAnswer(Silence::Server(
-            code @ (ATTEMPT_TO_READ_AFTER_EOF
-            | DNS_ERROR
-            | SOCKET_TIMEOUT
-            | NETWORK_ERROR
-            | ALL_CONNECTION_TRIES_FAILED
-            | NO_REMOTE_SHARD_AVAILABLE),
-        )) if across || sql => {
-            return (Severity::Wait, format!("{NO_CONNECTION}: {} on {member}", server_error(code)));
+        ReadFailure::NoAnswer(Silence::Server(code)) if lacks_connection(why, scan) => {
+            let why = "this server cannot reach another one that the query reads";
+            return (Severity::Wait, format!("{why}: {} on {member}", server_error(code)));
         }
         ReadFailure::Lacks(SYNTAX_ERROR) if sql => {
             format!("sql is not one valid SELECT statement: {}", server_error(SYNTAX_ERROR))

@@ -5,7 +5,7 @@ use super::measured::attempt;
 use super::survey::{Link, Survey};
 use super::table::Unusable;
 use super::{CHILDREN_MAX, shown};
-use crate::admission::checks::{Audit, Job, Measured, Measurement, Query, Scan, explain};
+use crate::admission::checks::{Audit, Job, Measured, Measurement, Query, Scan, explain, lacks_connection};
 use crate::admission::revalidation::Revalidation;
 use crate::record::{CheckKind, CheckOutcome, References, Scanned};
 use crate::sql::parse::TableName;
@@ -40,6 +40,8 @@ pub struct Assessment {
     pub findings: Vec<Finding>,
     /// Jobs that are worth running again after a pause.
     retry: Vec<String>,
+    /// One of the findings waits for a connection between servers.
+    lacks_connection: bool,
     /// What the record will hold.
     pub(crate) references: References,
     /// U-3: the tables on the other side that the operation does not publish.
@@ -115,6 +117,8 @@ impl Survey {
             }
             (None, _, measurement) => measurement.map(|measurement| found(measurement, &query.scan, rows)),
         };
+        all.lacks_connection |=
+            matches!(attempt.measurement, Some(Err(why)) if lacks_connection(why, Some(&query.scan)));
         let passed = found == Some(Ok(0));
         if matches!(found, Some(Err(_))) || attempt.busy {
             all.retry.push(attempt.job.clone());
@@ -199,6 +203,7 @@ impl Assessment {
         }
         audit.findings.extend(self.findings.iter().cloned());
         audit.findings.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
+        audit.lacks_connection |= self.lacks_connection;
         audit.jobs.extend(self.jobs.iter().cloned());
         audit.not_run.extend(self.retry.iter().map(|job| (job.clone(), String::new())));
         audit.references.clone_from(&self.results);

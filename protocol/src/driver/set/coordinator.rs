@@ -281,7 +281,6 @@ impl Coordinator {
         Some(Step::Write(first, Change::Commit(Commit { slots, approval, ending: None })))
     }
 
-    /// S-4.
     fn go_forward(&self, first: usize, commit: &Commit) -> Step {
         let mut held = Vec::new();
         for slot in &commit.slots {

@@ -10,7 +10,7 @@ pub(super) mod prepare;
 pub(super) mod upkeep;
 
 use super::{BACKOFF_DOUBLINGS_MAX, End, Held, Pass, PortAnswer, PortCall, Requeue, Stage, Then, Tick};
-use crate::admission::checks::{Audit, waits_for_connection};
+use crate::admission::checks::Audit;
 use crate::driver::examination::{Answer, Examination, Examined, Facts, Purpose, Read, Topic, admission};
 use crate::driver::publication::in_set::guest;
 use crate::driver::publication::observe::torn_reads::Confirming;
@@ -89,7 +89,7 @@ impl Admitting {
                 FirstLook::before_ending(pass, findings)
             }
             (Topic::Placement | Topic::Tables | Topic::Age, _) => Confirming::before_ending(findings),
-            (Topic::Checks, _) if found.audit.is_some() => wait_for_checks(pass, findings, tick),
+            (Topic::Checks, _) if found.audit.is_some() => wait_for_checks(pass, &found, findings, tick),
             (Topic::Rebuild, _) if findings.iter().all(|it| it.severity == Severity::Wait) => {
                 pass.memory.trouble_since = None;
                 let pause = pass.memory.backoff(BACKOFF_DOUBLINGS_MAX, &tick.random).max(REBUILD_POLL_MS_MIN);
@@ -178,10 +178,13 @@ fn refused_by_history(pass: &Pass, mut findings: Vec<Finding>) -> Then {
     }
 }
 
-fn wait_for_checks(pass: &mut Pass, findings: Vec<Finding>, tick: &Tick) -> Then {
+fn wait_for_checks(pass: &mut Pass, found: &Examined, findings: Vec<Finding>, tick: &Tick) -> Then {
     let now_ms = tick.now.boot_ms;
-    let since =
-        findings.iter().any(waits_for_connection).then(|| pass.memory.trouble_since.unwrap_or(now_ms));
+    let since = found
+        .audit
+        .as_ref()
+        .is_some_and(|it| it.lacks_connection)
+        .then(|| pass.memory.trouble_since.unwrap_or(now_ms));
     pass.memory.trouble_since = since;
     let is_overdue = since.is_some_and(|since| now_ms.saturating_sub(since) > CONNECTION_GRACE_MS);
     let blocked = is_overdue || findings.iter().any(|finding| finding.severity == Severity::Block);
