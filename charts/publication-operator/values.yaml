@@ -26,6 +26,7 @@ replicas: 2
 leaderElection:
   enabled: true
   # How long a leader that says nothing is waited for; it gives up by itself after two thirds of it.
+  # While a rebuild has paused inserts it is 5, unless you raise this.
   leaseDurationSeconds: 15
 
 serviceAccount:

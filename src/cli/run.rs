@@ -5,6 +5,7 @@ use super::exit::USAGE;
 use super::failure::Failure;
 use crate::controller::{Settings, run};
 use crate::kubernetes::leader::Candidacy;
+use crate::kubernetes::leader::election::DEFAULT_LEASE_SECONDS;
 use crate::kubernetes::scope::{Scope, namespace};
 use std::net::SocketAddr;
 use std::process::ExitCode;
@@ -33,7 +34,7 @@ pub struct Args {
     #[arg(long, env = "POD_NAMESPACE")]
     lease_namespace: Option<String>,
     /// Seconds that other operators wait before they take over a Lease that is not renewed.
-    #[arg(long, env = "LEASE_DURATION_SECONDS", default_value_t = 15, value_parser = clap::value_parser!(u32).range(5..=3600))]
+    #[arg(long, env = "LEASE_DURATION_SECONDS", default_value_t = DEFAULT_LEASE_SECONDS, value_parser = clap::value_parser!(u32).range(5..=3600))]
     lease_duration_seconds: u32,
     /// Prefix of this process's holder identity in the Lease.
     #[arg(long, env = "POD_NAME", default_value = "publication-operator")]

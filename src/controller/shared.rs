@@ -101,7 +101,7 @@ impl Caches {
 /// Says that nothing new may be dispatched: the process is shutting down, has halted, or may no longer be the leader.
 pub(crate) struct StopFlag {
     set: AtomicBool,
-    term: Arc<Term>,
+    pub(crate) term: Arc<Term>,
 }
 
 impl StopFlag {

@@ -5,6 +5,7 @@ use crate::api::{TableRebuild, TableRebuildStatus};
 use crate::clickhouse::rebuild::Servers;
 use crate::controller::log;
 use crate::environment::{kube_now, now};
+use crate::kubernetes::leader::Pause;
 use kube::ResourceExt;
 use kube::runtime::reflector::ObjectRef;
 use publication_protocol::driver::rebuild::port::Tables;
@@ -12,6 +13,7 @@ use publication_protocol::driver::rebuild::{Report, View};
 use publication_protocol::observation::rebuild::SnapshotRequest;
 use publication_protocol::record::rebuild::Stage;
 use publication_protocol::types::identity::Names;
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, timeout};
@@ -27,12 +29,14 @@ pub(super) struct Reporter<'a> {
     latest: watch::Sender<(View, Instant)>,
     /// The pass waits until the status shows its pause.
     pausing: Notify,
+    /// A reporter lasts for the whole pause.
+    pause: Mutex<Option<Pause>>,
 }
 
 impl<'a> Reporter<'a> {
     pub(super) fn new(object: &'a TableRebuild, ctx: &'a Context) -> Self {
         let latest = watch::Sender::new((View::default(), Instant::now()));
-        Self { object, ctx, latest, pausing: Notify::new() }
+        Self { object, ctx, latest, pausing: Notify::new(), pause: Mutex::new(None) }
     }
 
     fn shown(&self) -> Option<TableRebuildStatus> {
@@ -52,6 +56,9 @@ impl<'a> Reporter<'a> {
     pub(super) fn note(&self, view: &View) -> bool {
         let stage = |view: &View| view.record.as_ref().map(|record| record.stage);
         let (before, _) = self.latest.send_replace((view.clone(), Instant::now()));
+        let is_paused = view.record.as_ref().is_some_and(|record| record.paused_ms.is_some());
+        let mut pause = self.pause.lock().unwrap_or_else(PoisonError::into_inner);
+        *pause = is_paused.then(|| pause.take().unwrap_or_else(|| self.ctx.shared.stop.term.pause()));
         if stage(view) == Some(Stage::Paused) && !self.shows_the_pause() {
             self.pausing.notify_one();
         }

@@ -1,11 +1,14 @@
-//! Who leads, as one process sees it: pure, on a clock of its own that only goes forward.
+//! Decides who leads, as one process sees it: pure, on a clock of its own that only goes forward.
 //!
 //! Times of other machines are never compared: another one's lease runs from the moment at which *we* saw its record
 //! change. What we write ourselves counts from before it was sent, and for less than a lease: so a holder gives up
-//! before anybody else may begin. Nothing of the protocol rests on it (K28).
+//! before anybody else may begin. Nothing of the protocol rests on it.
 
 /// However long a lease is, one that was given back is taken within this.
 const RETRY_MS_MAX: u64 = 2_000;
+pub(crate) const DEFAULT_LEASE_SECONDS: u32 = 15;
+/// If a leader dies while it has paused inserts, they stay paused until its lease ends.
+const LEASE_IN_A_PAUSE_MS: u64 = 5_000;
 
 /// How long things last.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -21,8 +24,17 @@ pub(crate) struct Timing {
 impl Timing {
     /// In the proportions of Kubernetes' own components: 15, 10 and 2.
     pub(crate) fn of_lease(seconds: u32) -> Self {
-        let lease_ms = u64::from(seconds) * 1000;
+        Self::of_ms(u64::from(seconds) * 1000)
+    }
+
+    fn of_ms(lease_ms: u64) -> Self {
         Self { lease_ms, renew_ms: lease_ms * 2 / 3, retry_ms: (lease_ms * 2 / 15).min(RETRY_MS_MAX) }
+    }
+
+    /// Whoever has raised the lease has an API server that needs it, so that one stays.
+    fn in_a_pause(self) -> Self {
+        let is_raised = self.lease_ms > Self::of_lease(DEFAULT_LEASE_SECONDS).lease_ms;
+        if is_raised { self } else { Self::of_ms(self.lease_ms.min(LEASE_IN_A_PAUSE_MS)) }
     }
 }
 
@@ -70,6 +82,8 @@ enum Known {
 #[derive(Debug)]
 pub(crate) struct Election {
     me: String,
+    usual: Timing,
+    /// The next write promises this.
     timing: Timing,
     known: Known,
     /// The record that was seen last, and since when it is as it is.
@@ -81,11 +95,30 @@ pub(crate) struct Election {
 
 impl Election {
     pub(crate) fn new(me: String, timing: Timing) -> Self {
-        Self { me, timing, known: Known::Nothing, unchanged: None, next_at: 0, until: None, ousted: false }
+        Self {
+            me,
+            usual: timing,
+            timing,
+            known: Known::Nothing,
+            unchanged: None,
+            next_at: 0,
+            until: None,
+            ousted: false,
+        }
     }
 
     pub(crate) fn timing(&self) -> Timing {
         self.timing
+    }
+
+    /// Changes the lease that the next write promises, and makes that write due. Others may act on a shorter lease even if its answer
+    /// is lost, so our term is cut first. A longer one counts only once it is acknowledged.
+    pub(crate) fn follow_pause(&mut self, now: u64, is_paused: bool) {
+        let wanted = if is_paused { self.usual.in_a_pause() } else { self.usual };
+        if wanted != self.timing {
+            (self.timing, self.next_at) = (wanted, now);
+            self.until = self.until.map(|until| until.min(now.saturating_add(wanted.renew_ms)));
+        }
     }
 
     /// The end of our term, unless it is renewed; none = we do not lead.
@@ -126,7 +159,8 @@ impl Election {
             self.ousted = true;
         } else if others && now < since.saturating_add(lease) {
             self.known = Known::Nothing;
-            self.next_at = now.saturating_add(self.timing.retry_ms);
+            let retry_ms = self.timing.retry_ms.min(Timing::of_ms(lease).retry_ms);
+            self.next_at = now.saturating_add(retry_ms).min(since.saturating_add(lease));
         } else {
             self.known = Known::Present(seen);
         }

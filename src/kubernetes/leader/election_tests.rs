@@ -116,6 +116,45 @@ fn only_what_is_held_is_released() {
     assert_eq!(candidate().release(0), None);
 }
 
+#[test]
+fn a_pause_cuts_the_term_before_the_short_lease_is_written() {
+    let mut me = leader(0);
+    me.follow_pause(500, true);
+    assert_eq!((me.until(), me.timing().lease_ms), (Some(3_833), 5_000));
+    assert!(matches!(me.next(500), Next::Write { renews: true, .. }));
+    me.failed(600, false);
+    // The lost write may have arrived, so the end of the pause gives nothing back.
+    me.follow_pause(700, false);
+    assert_eq!(me.next(3_833), Next::Lost);
+}
+
+#[test]
+fn after_a_pause_a_leader_outlasts_a_short_outage_again() {
+    let mut me = leader(0);
+    me.follow_pause(500, true);
+    me.wrote(500, 510, seen(2, "me", "b"));
+    me.follow_pause(900, false);
+    me.wrote(900, 910, seen(3, "me", "c"));
+    me.failed(8_000, false);
+    assert_eq!(me.next(10_000), Next::Read);
+}
+
+#[test]
+fn a_raised_lease_stays_in_a_pause() {
+    let mut me = Election::new("me".to_owned(), Timing::of_lease(16));
+    me.follow_pause(0, true);
+    assert_eq!(me.timing(), Timing::of_lease(16));
+}
+
+#[test]
+fn a_standby_follows_a_short_lease_closely() {
+    let (mut me, short) = (candidate(), Seen { lease_ms: Some(5_000), ..seen(1, "other", "a") });
+    me.saw(0, Some(short.clone()));
+    assert_eq!(me.next(0), Next::Wait { ms: 666 });
+    me.saw(4_900, Some(short));
+    assert_eq!(me.next(4_900), Next::Wait { ms: 100 });
+}
+
 /// A server that stores one record and may be out of reach, and candidates whose wall clocks have nothing in common.
 struct World {
     stored: Option<Seen>,
@@ -130,13 +169,13 @@ impl World {
     }
 
     /// Stored only over what is there.
-    fn put(&mut self, over: Option<&str>, holder: &str, transitions: i32) -> Option<Seen> {
+    fn put(&mut self, over: Option<&str>, holder: &str, transitions: i32, lease_ms: u64) -> Option<Seen> {
         if self.stored.as_ref().map(|s| s.version.as_str()) != over {
             return None;
         }
         self.version += 1;
         let mark = self.draw(1_000_000).to_string();
-        let next = Seen { transitions, ..seen(self.version, holder, &mark) };
+        let next = Seen { transitions, lease_ms: Some(lease_ms), ..seen(self.version, holder, &mark) };
         self.stored = Some(next.clone());
         Some(next)
     }
@@ -159,7 +198,11 @@ impl World {
             Next::Create => (None, 0),
             Next::Write { over, transitions, .. } => (Some(over), transitions),
         };
-        let written = if request_lost { None } else { self.put(over.as_deref(), name, transitions) };
+        let written = if request_lost {
+            None
+        } else {
+            self.put(over.as_deref(), name, transitions, me.timing().lease_ms)
+        };
         match written {
             Some(seen) if !answer_lost => me.wrote(asked_at, now, seen),
             other => me.failed(now, !request_lost && !answer_lost && other.is_none()),
@@ -189,6 +232,9 @@ fn no_two_lead_at_once_while_clocks_run_alike() {
                 continue;
             }
             let before = candidates[turn].until();
+            if before.is_some() && world.draw(8) == 0 {
+                candidates[turn].follow_pause(now + offsets[turn], world.draw(2) == 0);
+            }
             let woken = world.act(&mut candidates[turn], names[turn], now + offsets[turn]);
             wakes[turn] = woken - offsets[turn] + world.draw(50);
             if before.is_none() && candidates[turn].until().is_some() {

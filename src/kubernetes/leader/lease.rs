@@ -14,32 +14,37 @@ pub(super) struct LeaseObject {
     api: Api<Lease>,
     name: String,
     me: String,
-    lease_seconds: u32,
 }
 
 impl LeaseObject {
-    pub(super) fn new(client: Client, namespace: &str, name: &str, me: &str, lease_seconds: u32) -> Self {
+    pub(super) fn new(client: Client, namespace: &str, name: &str, me: &str) -> Self {
         let (name, me) = (name.to_owned(), me.to_owned());
-        Self { api: Api::namespaced(client, namespace), name, me, lease_seconds }
+        Self { api: Api::namespaced(client, namespace), name, me }
     }
 
     pub(super) async fn read(&self) -> kube::Result<Option<Seen>> {
         Ok(self.api.get_opt(&self.name).await?.map(seen))
     }
 
-    pub(super) async fn create(&self) -> kube::Result<Seen> {
+    pub(super) async fn create(&self, lease_ms: u64) -> kube::Result<Seen> {
         let lease = json!({
             "apiVersion": "coordination.k8s.io/v1",
             "kind": "Lease",
             "metadata": {"name": self.name},
-            "spec": self.held(0, false),
+            "spec": self.held(0, false, lease_ms),
         });
         let lease = serde_json::from_value(lease).map_err(kube::Error::SerdeError)?;
         self.api.create(&PostParams::default(), &lease).await.map(seen)
     }
 
-    pub(super) async fn write(&self, over: &str, transitions: i32, renews: bool) -> kube::Result<Seen> {
-        self.patch(over, &self.held(transitions, renews)).await
+    pub(super) async fn write(
+        &self,
+        over: &str,
+        transitions: i32,
+        renews: bool,
+        lease_ms: u64,
+    ) -> kube::Result<Seen> {
+        self.patch(over, &self.held(transitions, renews, lease_ms)).await
     }
 
     /// Nobody holds it: the next one need not wait.
@@ -54,10 +59,10 @@ impl LeaseObject {
     }
 
     /// Times are for people to read.
-    fn held(&self, transitions: i32, renews: bool) -> Value {
+    fn held(&self, transitions: i32, renews: bool, lease_ms: u64) -> Value {
         let mut spec = json!({
             "holderIdentity": self.me,
-            "leaseDurationSeconds": self.lease_seconds,
+            "leaseDurationSeconds": lease_ms / 1000,
             "leaseTransitions": transitions,
             "renewTime": present(),
         });

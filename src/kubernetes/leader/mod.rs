@@ -1,5 +1,5 @@
 //! Leader election: one operator pod works while the others stand by (docs/operations/deployment.md). Publications stay safe even
-//! if two pods lead at once (K28).
+//! if two pods lead at once.
 
 pub(crate) mod election;
 mod lease;
@@ -16,6 +16,7 @@ use publication_protocol::types::identity::Random;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
+use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 /// How to take part in an election.
@@ -33,16 +34,39 @@ pub struct Candidacy {
 
 /// Until when this process may begin something, on the clock that counts suspension.
 #[derive(Debug)]
-pub(crate) struct Term(AtomicU64);
+pub(crate) struct Term {
+    until: AtomicU64,
+    /// So many rebuilds have paused inserts.
+    pauses: watch::Sender<usize>,
+}
+
+/// While there is one, the leader keeps its lease short.
+#[derive(Debug)]
+pub(crate) struct Pause(Arc<Term>);
+
+impl Drop for Pause {
+    fn drop(&mut self) {
+        self.0.pauses.send_modify(|count| *count -= 1);
+    }
+}
 
 impl Term {
+    fn until(ms: u64) -> Arc<Self> {
+        Arc::new(Self { until: AtomicU64::new(ms), pauses: watch::Sender::new(0) })
+    }
+
     /// Nobody is elected: everybody works.
     pub(crate) fn unlimited() -> Arc<Self> {
-        Arc::new(Self(AtomicU64::new(u64::MAX)))
+        Self::until(u64::MAX)
     }
 
     pub(crate) fn is_over(&self) -> bool {
-        now().boot_ms >= self.0.load(Ordering::SeqCst)
+        now().boot_ms >= self.until.load(Ordering::SeqCst)
+    }
+
+    pub(crate) fn pause(self: &Arc<Self>) -> Pause {
+        self.pauses.send_modify(|count| *count += 1);
+        Pause(Arc::clone(self))
     }
 }
 
@@ -67,9 +91,9 @@ impl Candidate {
         tracing::info!(%namespace, lease, me, "standing by until elected");
         Self {
             election: Election::new(me.clone(), Timing::of_lease(seconds)),
-            lease: LeaseObject::new(client.clone(), &namespace, lease, &me, seconds),
+            lease: LeaseObject::new(client.clone(), &namespace, lease, &me),
             me,
-            term: Arc::new(Term(AtomicU64::new(0))),
+            term: Term::until(0),
             trouble: None,
         }
     }
@@ -90,17 +114,21 @@ impl Candidate {
         let (term, (lose, lost), (give_back, mut over)) =
             (Arc::clone(&self.term), oneshot::channel(), oneshot::channel());
         let renewing = tokio::spawn(async move {
+            let mut pauses = self.term.pauses.subscribe();
             loop {
+                self.election.follow_pause(now().boot_ms, *pauses.borrow_and_update() > 0);
+                self.show_the_term();
                 match self.election.next(now().boot_ms) {
                     Next::Wait { ms } => {
                         tokio::select! {
                             () = tokio::time::sleep(Duration::from_millis(ms)) => {}
+                            _ = pauses.changed() => {}
                             // Dropped means the same: nothing is under way any more.
                             _ = &mut over => return self.release().await,
                         }
                     }
                     Next::Lost => {
-                        self.term.0.store(0, Ordering::SeqCst);
+                        self.term.until.store(0, Ordering::SeqCst);
                         let _ = lose.send(());
                         return;
                     }
@@ -118,9 +146,9 @@ impl Candidate {
     }
 
     async fn call(&mut self, next: Next) {
-        let asked_at = now().boot_ms;
-        let within = Duration::from_millis(self.election.timing().renew_ms / 2);
-        let answer = tokio::time::timeout(within, perform(&self.lease, &next)).await;
+        let (asked_at, timing) = (now().boot_ms, self.election.timing());
+        let within = Duration::from_millis(timing.renew_ms / 2);
+        let answer = tokio::time::timeout(within, perform(&self.lease, &next, timing.lease_ms)).await;
         let at = now().boot_ms;
         match answer {
             Ok(Ok(found)) => {
@@ -138,8 +166,12 @@ impl Candidate {
             Ok(Err(error)) => self.failed(at, error.to_string()),
             Err(_) => self.failed(at, "the request to the API server timed out".to_owned()),
         }
+        self.show_the_term();
+    }
+
+    fn show_the_term(&self) {
         if let Some(until) = self.election.until() {
-            self.term.0.store(until, Ordering::SeqCst);
+            self.term.until.store(until, Ordering::SeqCst);
         }
     }
 
@@ -161,10 +193,12 @@ impl Candidate {
     }
 }
 
-async fn perform(lease: &LeaseObject, next: &Next) -> kube::Result<Option<Seen>> {
+async fn perform(lease: &LeaseObject, next: &Next, lease_ms: u64) -> kube::Result<Option<Seen>> {
     match next {
-        Next::Create => lease.create().await.map(Some),
-        Next::Write { over, transitions, renews } => lease.write(over, *transitions, *renews).await.map(Some),
+        Next::Create => lease.create(lease_ms).await.map(Some),
+        Next::Write { over, transitions, renews } => {
+            lease.write(over, *transitions, *renews, lease_ms).await.map(Some)
+        }
         Next::Read | Next::Wait { .. } | Next::Lost => lease.read().await,
     }
 }

@@ -32,7 +32,5 @@ pub async fn measure() -> Result<Vec<Figure>> {
     env.operator(leader)?.kill9().await?;
     let killed = Instant::now();
     writers.acknowledged(1).await?;
-    Ok(vec![
-        Figure::new("rebuild: pause after the leader's death", "ms", ms(killed.elapsed())).goal(25_000.0),
-    ])
+    Ok(vec![Figure::new("rebuild: pause after the leader's death", "ms", ms(killed.elapsed())).goal(8_000.0)])
 }

@@ -24,7 +24,7 @@ const LONG: &str = "3600";
 
 impl Stage {
     /// One more that stands for election; its index.
-    async fn candidate(&mut self, pod: &str, lease_seconds: &str) -> Result<usize> {
+    pub async fn candidate(&mut self, pod: &str, lease_seconds: &str) -> Result<usize> {
         let launch = OperatorLaunch::new(pod, self.env.operator_kubeconfig.clone())
             .arg("--leader-elect")
             .arg(format!("--lease-duration-seconds={lease_seconds}"))
@@ -36,13 +36,13 @@ impl Stage {
         Api::namespaced(self.env.control_plane.client(), &self.env.installed.namespace)
     }
 
-    async fn lease(&self) -> Result<LeaseSpec> {
+    pub async fn lease(&self) -> Result<LeaseSpec> {
         let found = self.leases().get(LEASE).await.map_err(|e| Error::other("the Lease", e.to_string()))?;
         found.spec.ok_or_else(|| Error::other("the Lease", "it has no spec"))
     }
 
     /// Says so itself, and is the holder of the Lease.
-    async fn leads(&self, operator: usize, pod: &str) -> Result<()> {
+    pub async fn leads(&self, operator: usize, pod: &str) -> Result<()> {
         eventually(SOON, &format!("{pod} leads"), || async {
             let metrics = self.env.operators[operator].metrics().await?;
             let leads = metrics.contains("\npublication_operator_leader 1\n");
@@ -146,7 +146,7 @@ async fn ousted_before_it_dispatches(s: &mut Stage) -> Result<()> {
     expect("EXCHANGE statements sent", &own, &1)
 }
 
-async fn said(s: &mut Stage, operator: usize, words: &str) -> Result<()> {
+pub async fn said(s: &mut Stage, operator: usize, words: &str) -> Result<()> {
     let log = s.env.operator(operator)?.log_path().to_owned();
     eventually(SOON, &format!("it says {words:?}"), || async {
         Ok(Seen::when(std::fs::read_to_string(&log).unwrap_or_default().contains(words), "no"))

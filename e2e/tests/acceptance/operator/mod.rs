@@ -2,7 +2,7 @@
 
 mod concurrent;
 pub mod killed;
-mod leader;
+pub mod leader;
 mod outages;
 mod upgrade;
 

@@ -12,6 +12,7 @@ mod faults;
 pub mod files;
 mod held;
 mod kills;
+mod leader;
 mod maintenance;
 mod marks;
 mod model;
@@ -74,6 +75,8 @@ const CASES: &[Case] = &[
     case("rebuild_on_one_server_matches_the_model", ONE_SERVER, |s| Box::pin(model::seeds(s))).long(),
     case("rebuild_refusals", ONE_SERVER, |s| Box::pin(refusals::before_the_start(s))),
     case("rebuild_backs_out", 2, |s| Box::pin(faults::backs_out(s))),
+    case("rebuild_leader_killed_in_the_pause", 2, |s| Box::pin(leader::killed(s))),
+    case("rebuild_api_server_away_in_the_pause", 2, |s| Box::pin(leader::without_the_api_server(s))),
     case("rebuild_backs_out_of_a_broken_seal", ONE_SERVER, |s| Box::pin(faults::changed_after_the_seal(s))),
     case("rebuild_beside_a_hanging_replica", 2, |s| Box::pin(faults::beside_a_hanging_replica(s))),
     case("rebuild_audit", 2, |s| Box::pin(faults::audit(s))).by_default(),
