@@ -3,6 +3,9 @@
 
 use super::lexer::{Token, lex, outer_parts, split_arguments};
 
+/// No valid type has so many wrappers directly inside each other. This bounds the recursion.
+const WRAPPERS_MAX: usize = 8;
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Kind {
@@ -34,13 +37,19 @@ pub struct Type {
 
 impl Type {
     pub fn parse(text: &str) -> Self {
+        Self::inside_wrappers(text, 0)
+    }
+
+    fn inside_wrappers(text: &str, wrappers: usize) -> Self {
+        let unwrapped = |inner: &str| Self::inside_wrappers(inner, wrappers + 1);
         let (name, rest) = text.split_at(text.find(['(', ' ']).unwrap_or(text.len()));
         let (arguments, _) = split_arguments(rest).unwrap_or_default();
         match (name, arguments.as_slice()) {
-            ("Nullable", [inner]) => Self { nullable: true, ..Self::parse(inner) },
-            ("LowCardinality", [inner]) => Self { low_cardinality: true, ..Self::parse(inner) },
+            _ if wrappers == WRAPPERS_MAX => Self { text: text.to_owned(), ..Self::default() },
+            ("Nullable", [inner]) => Self { nullable: true, ..unwrapped(inner) },
+            ("LowCardinality", [inner]) => Self { low_cardinality: true, ..unwrapped(inner) },
             ("SimpleAggregateFunction", [function, inner]) => {
-                Self { aggregate: Some(function.clone()), ..Self::parse(inner) }
+                Self { aggregate: Some(function.clone()), ..unwrapped(inner) }
             }
             _ => Self { text: text.to_owned(), name: name.to_owned(), arguments, ..Self::default() },
         }
@@ -142,7 +151,7 @@ pub(crate) fn type_holds(wide: &str, narrow: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::type_holds;
+    use super::{Kind, Type, type_holds};
 
     #[test]
     fn a_type_holds_another_only_with_all_of_its_values() {
@@ -157,5 +166,14 @@ mod tests {
         ] {
             assert_eq!(type_holds(wide, narrow), expected, "{wide} and {narrow}");
         }
+    }
+
+    /// The author of a query writes the types of its parameters.
+    #[test]
+    fn endless_wrappers_make_an_unknown_type() {
+        let text = "Nullable(".repeat(20_000) + "UInt8" + &")".repeat(20_000);
+        assert_eq!(Type::parse(&text).kind(), Kind::Other);
+        let deepest = Type::parse("SimpleAggregateFunction(any, LowCardinality(Nullable(UInt8)))");
+        assert_eq!(deepest.kind(), Kind::Integer);
     }
 }

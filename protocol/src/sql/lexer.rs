@@ -1,5 +1,6 @@
 //! The lexer. No other code knows where a quote or a comment ends.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::str::Chars;
 
@@ -130,6 +131,7 @@ pub(crate) fn inside(text: &str) -> Option<&str> {
 
 fn lexemes(text: &str, author: Author) -> Vec<Lexeme> {
     let mut all = Vec::new();
+    let tags = if author == Author::Person { last_tags(text) } else { BTreeMap::new() };
     let mut rest = text.trim_start();
     while !rest.is_empty() {
         if let Some(length) = comment_length(rest, author) {
@@ -137,7 +139,7 @@ fn lexemes(text: &str, author: Author) -> Vec<Lexeme> {
             continue;
         }
         let start = text.len() - rest.len();
-        let (token, length) = first_token(rest, author).unzip();
+        let (token, length) = heredoc(rest, &tags).or_else(|| first_token(rest, author)).unzip();
         let end = length.map_or(text.len(), |length| start + length);
         all.push(Lexeme { token, span: start..end });
         rest = text[end..].trim_start();
@@ -183,16 +185,31 @@ fn first_token(text: &str, author: Author) -> Option<(Token, usize)> {
         }
         first if in_word(first) => {
             let word = text.split(|c| !in_word(c)).next()?;
-            heredoc(text, word).or_else(|| Some((Token::Word(word.to_owned()), word.len())))
+            Some((Token::Word(word.to_owned()), word.len()))
         }
         '/' if text.starts_with("/*") => None,
         symbol => Some((Token::Symbol(symbol), symbol.len_utf8())),
     }
 }
 
-/// `$tag$…$tag$`, if the text's first word begins with such a tag.
-fn heredoc(text: &str, word: &str) -> Option<(Token, usize)> {
-    let (tag, rest) = text.split_at(word.strip_prefix('$')?.find('$')? + 2);
+/// Gives each `$tag$` of the text, and how far before the end it last begins. So no search for a closing tag is in vain.
+fn last_tags(text: &str) -> BTreeMap<&str, usize> {
+    let mut tags = BTreeMap::new();
+    tags.extend(
+        text.match_indices('$').filter_map(|(at, _)| Some((first_tag(&text[at..])?, text.len() - at))),
+    );
+    tags
+}
+
+fn first_tag(text: &str) -> Option<&str> {
+    let name = text.strip_prefix('$')?.split(|c: char| !c.is_alphanumeric() && c != '_').next()?;
+    text.get(..name.len() + 2).filter(|tag| tag.ends_with('$'))
+}
+
+/// `$tag$…$tag$`, if the text begins with it.
+fn heredoc(text: &str, last_tags: &BTreeMap<&str, usize>) -> Option<(Token, usize)> {
+    let (tag, rest) = text.split_at(first_tag(text)?.len());
+    last_tags.get(tag).filter(|before_the_end| **before_the_end <= rest.len())?;
     let (content, _) = rest.split_once(tag)?;
     Some((Token::Text(content.to_owned()), content.len() + 2 * tag.len()))
 }
@@ -254,5 +271,13 @@ mod tests {
     fn a_person_may_write_odd_names_and_stop_anywhere() {
         assert_eq!(fingerprint(&lex("1db.t$ $x$'$x$ # no\n'cut")), "w3:1dbs.w2:t$t1:'");
         assert_eq!(["'cut", "/* cut"].map(tokenize), [None, None]);
+    }
+
+    /// In quadratic time, each text would take many minutes.
+    #[test]
+    fn many_tags_of_heredocs_are_read_in_one_pass() {
+        let unclosed = String::from_iter((0..200_000).map(|tag| format!("${tag}$ ")));
+        assert_eq!(lex(&unclosed).len(), 200_000);
+        assert_eq!(lex(&"$".repeat(800_000)), vec![Token::Text(String::new()); 200_000]);
     }
 }

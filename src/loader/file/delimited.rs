@@ -78,11 +78,12 @@ impl Row {
     }
 
     fn fields(&self) -> impl Iterator<Item = &[u8]> {
-        let mut start = 0;
-        (0..self.ends.len() + 1).map(move |at| {
-            let end = self.ends.get(at).copied().unwrap_or(self.text.len());
-            &self.text[std::mem::replace(&mut start, end + 1)..end]
-        })
+        (0..self.ends.len() + 1).map(|at| self.field(at))
+    }
+
+    fn field(&self, at: usize) -> &[u8] {
+        let start = at.checked_sub(1).map_or(0, |before| self.ends[before] + 1);
+        &self.text[start..self.ends.get(at).copied().unwrap_or(self.text.len())]
     }
 
     fn names(&self) -> Vec<String> {
@@ -310,8 +311,7 @@ impl Rows for Table {
         if row.text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&row.text) == self.header {
             return Err(wrong("repeats the header. Remove it"));
         }
-        let is_filled =
-            |at: &&usize| row.fields().nth(**at).is_some_and(|it| !matches!(it.trim_ascii(), b"" | b"\"\""));
+        let is_filled = |at: &&usize| !matches!(row.field(**at).trim_ascii(), b"" | b"\"\"");
         if let Some(at) = self.unnamed.iter().find(is_filled) {
             return Err(wrong(&format!(
                 "has a value in field {}, which has no name in the header. Name that column, or pass --ignore-column ''",
@@ -335,5 +335,29 @@ impl Rows for Table {
             out.push(b'\n');
         }
         Ok(Step::Row)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A spreadsheet can end each line with thousands of commas. In quadratic time, this row would take many minutes.
+    #[test]
+    fn a_value_is_found_behind_any_number_of_unnamed_columns() {
+        const COLUMNS: usize = 500_000;
+        let text = format!("1{}x\n", ",".repeat(COLUMNS - 1));
+        let mut table = Table {
+            lines: Lines::new(Box::new(std::io::Cursor::new(text)), false, true),
+            row: Row::new(b',', Some(false)),
+            header: Vec::new(),
+            names: vec![String::new(); COLUMNS],
+            fields: Fields::new(&[], &File::default(), true),
+            locale: Locale::default(),
+            block: None,
+            unnamed: (1..COLUMNS).collect(),
+        };
+        let refusal = table.next(&mut Vec::new()).err().expect("a refusal").to_string();
+        assert!(refusal.contains("line 1 has a value in field 500000,"), "{refusal}");
     }
 }

@@ -35,6 +35,7 @@ use values::Field;
 
 /// A file, and what the author says about it. Where an option is None, a file that depends on it is refused, unless its values leave no doubt.
 #[derive(Debug, Clone)]
+#[cfg_attr(test, derive(Default))]
 pub(crate) struct File {
     /// `-` is standard input.
     pub path: PathBuf,

@@ -68,7 +68,7 @@ impl<'a> Grouping<'a> {
         let is_cut = output.data_type.contains("Float") && !column.data_type.contains("Float");
         let function = match &call {
             _ if is_state(output) => "state",
-            _ if !is_cut && self.is_additive(expression, ALIASES_DEEP) => "sum",
+            _ if !is_cut && self.is_additive(expression, ALIASES_DEEP, &mut BTreeSet::new()) => "sum",
             // `minIf` gives 0 for a batch without a matching row, so the minimum over all batches can be wrong.
             Some(it)
                 if it.function == "min"
@@ -129,16 +129,18 @@ impl<'a> Grouping<'a> {
         called(tokens).is_some_and(|it| is_aggregate(&it.to_lowercase(), self.aggregates))
     }
 
-    /// Whether the expression's value for two batches together is the sum of its values for each.
-    fn is_additive(&self, tokens: &[Token], depth: usize) -> bool {
-        let is_additive = |part: &[Token]| self.is_additive(part, depth);
+    /// Whether the expression's value for two batches together is the sum of its values for each. One part that is not decides the
+    /// whole, so an alias that has been `seen` at this depth needs no second look.
+    fn is_additive(&self, tokens: &'a [Token], depth: usize, seen: &mut BTreeSet<(&'a str, usize)>) -> bool {
+        let mut is_additive = |part: &'a [Token]| self.is_additive(part, depth, seen);
         if let Some(at) = outer(tokens).find(|at| matches!(tokens[*at], Token::Symbol('+' | '-'))) {
             return (at == 0 || is_additive(&tokens[..at])) && is_additive(&tokens[at + 1..]);
         }
         match tokens {
             [alias] => {
-                let aliased = name(alias).and_then(|it| self.select.aliased(it));
-                depth > 0 && aliased.is_some_and(|it| self.is_additive(it, depth - 1))
+                let Some(alias) = name(alias).filter(|_| depth > 0) else { return false };
+                !seen.insert((alias, depth))
+                    || self.select.aliased(alias).is_some_and(|it| self.is_additive(it, depth - 1, seen))
             }
             [Token::Number(_), Token::Symbol('*'), rest @ ..]
             | [rest @ .., Token::Symbol('*' | '/'), Token::Number(_)] => is_additive(rest),

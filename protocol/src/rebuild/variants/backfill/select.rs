@@ -19,6 +19,8 @@ const RELATING_CLAUSES: [(&str, &str); 5] = [
     ("FULL", "it has a FULL JOIN"),
     ("FILL", "it has WITH FILL"),
 ];
+/// Each use of a subquery of WITH is parsed again, so a few that each use the one before twice would take for ever.
+const USES_MAX: usize = 1000;
 const NOT_FIRST: &str = "it has a SELECT whose first table is not its source; use one view for each source";
 
 /// The subqueries of a WITH clause that read the view's source table, by name.
@@ -48,22 +50,34 @@ impl<'a> Select<'a> {
                     .into(),
             );
         }
-        Self::parse(tokens, source, Named::new())
+        Self::parse(tokens, source, Named::new(), &mut 0)
     }
 
-    fn parse(tokens: &'a [Token], source: &TableName, mut named: Named<'a>) -> Result<Self, String> {
+    /// `uses` counts how often the whole query has read from a subquery of WITH.
+    fn parse(
+        tokens: &'a [Token],
+        source: &TableName,
+        mut named: Named<'a>,
+        uses: &mut usize,
+    ) -> Result<Self, String> {
         let mut select = Self::default();
         let from = select.parse_head(tokens, source, &mut named).ok_or(NOT_FIRST)?;
         if begins_with_table(from, source) {
             select.clauses = &from[3..];
         } else if let Some((subquery, clauses)) = split_parenthesised(from) {
             select.clauses = clauses;
-            select.parse_inner(subquery, source, &named)?;
+            select.parse_inner(subquery, source, &named, uses)?;
         } else {
             let mut others = named.clone();
             let subquery = from.first().and_then(|it| others.remove(name(it)?)).ok_or(NOT_FIRST)?;
             select.clauses = &from[1..];
-            select.parse_inner(subquery, source, &others)?;
+            *uses += 1;
+            if *uses > USES_MAX {
+                return Err(format!(
+                    "written out, it reads the subqueries of its WITH more than {USES_MAX} times; split it into several views"
+                ));
+            }
+            select.parse_inner(subquery, source, &others, uses)?;
         }
         for tokens in [select.expressions.clone(), vec![select.clauses]].concat() {
             select.other_aliases.extend(aliases_in(tokens));
@@ -112,10 +126,11 @@ impl<'a> Select<'a> {
         tokens: &'a [Token],
         source: &TableName,
         named: &Named<'a>,
+        uses: &mut usize,
     ) -> Result<(), String> {
         let tokens = inside(tokens).unwrap_or(tokens);
         let Some(at) = find(tokens, "UNION") else {
-            let inner = Self::parse(tokens, source, named.clone())?;
+            let inner = Self::parse(tokens, source, named.clone(), uses)?;
             self.relates_rows = self.relates_rows.or(inner.relates_rows);
             self.inner.push(inner);
             return Ok(());
@@ -123,8 +138,8 @@ impl<'a> Select<'a> {
         if !tokens.get(at + 1).is_some_and(|it| it.is_word("ALL")) {
             self.relates_rows = Some("it has UNION DISTINCT");
         }
-        self.parse_inner(&tokens[..at], source, named)?;
-        self.parse_inner(tokens.get(at + 2..).unwrap_or_default(), source, named)
+        self.parse_inner(&tokens[..at], source, named, uses)?;
+        self.parse_inner(tokens.get(at + 2..).unwrap_or_default(), source, named, uses)
     }
 
     fn relation(&self, source: &TableName, named: &Named<'_>) -> Option<&'static str> {
@@ -158,18 +173,20 @@ impl<'a> Select<'a> {
     /// `test` gets the tokens from that position on.
     pub(super) fn reaches(&self, tokens: &[Token], test: &dyn Fn(&[Token]) -> bool) -> bool {
         // Follow each alias only once. In `sum(n) AS n` the alias seems to refer to itself, but the inner `n` is the source's column.
-        let (mut open, mut followed) = (vec![tokens], BTreeSet::new());
-        while let Some(tokens) = open.pop() {
+        let (mut open, mut followed) = (vec![(self, tokens)], BTreeSet::new());
+        while let Some((select, tokens)) = open.pop() {
             for rest in outside_of_subqueries(tokens) {
                 if test(rest) {
                     return true;
                 }
                 let Some(own) = name(&rest[0]) else { continue };
                 let is_call = called(rest).is_some();
-                if followed.insert((own, is_call)) {
-                    open.extend(self.aliased(own).filter(|it| !is_call || is_lambda(it)));
-                    if !is_call && self.inner.iter().any(|it| it.reaches(&rest[..1], test)) {
-                        return true;
+                if followed.insert((std::ptr::from_ref(select), own, is_call)) {
+                    open.extend(
+                        select.aliased(own).filter(|it| !is_call || is_lambda(it)).map(|it| (select, it)),
+                    );
+                    if !is_call {
+                        open.extend(select.inner.iter().map(|inner| (inner, &rest[..1])));
                     }
                 }
             }

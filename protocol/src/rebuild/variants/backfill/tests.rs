@@ -128,3 +128,35 @@ fn a_default_may_store_the_time_but_not_compare_a_row_with_it() {
         );
     }
 }
+
+fn refusals_of_plain(text: &str) -> Vec<Finding> {
+    refusals("MergeTree", ("MergeTree", "k"), text)
+}
+
+/// There are 2⁶⁰ ways from a result to the source's columns.
+#[test]
+fn aliases_of_nested_selects_are_followed_once() {
+    let text = "SELECT n + v AS n, n - v AS v FROM (".repeat(60) + "SELECT n, v FROM db.t" + &")".repeat(60);
+    assert_eq!(refusals_of_plain(&text), []);
+}
+
+/// Written out, `n` has 8¹⁴ terms.
+#[test]
+fn the_terms_of_a_sum_are_judged_once() {
+    let sum = |at: usize| vec![format!("a{at}"); 8].join(" + ");
+    let aliases = String::from_iter((0..13).map(|at| format!("{} AS a{}, ", sum(at), at + 1)));
+    let text = format!("SELECT k, sum(v) AS a0, {aliases}{} AS n FROM db.t GROUP BY k", sum(13));
+    assert_eq!(refusals("MergeTree", ("SummingMergeTree(n)", "k"), &text), []);
+}
+
+#[test]
+fn subqueries_that_double_each_other_are_refused() {
+    let doubled = |times: usize| {
+        let step =
+            |at: usize| format!(", e{} AS (SELECT k FROM e{at} UNION ALL SELECT k FROM e{at})", at + 1);
+        let steps = String::from_iter((0..times).map(step));
+        refusals_of_plain(&format!("WITH e0 AS (SELECT k FROM db.t){steps} SELECT k FROM e{times}"))
+    };
+    assert_eq!(doubled(8), []);
+    assert!(doubled(40)[0].message.contains("more than 1000 times"));
+}
