@@ -4,7 +4,7 @@ export CARGO_TERM_COLOR ?= auto
 # A missing program or an unreachable registry is named before anything is built, also with `make -j`.
 .NOTPARALLEL:
 
-.PHONY: help prerequisites demo test test-share test-full acceptance e2e-binary kind-up kind-down e2e-kind e2e-pods node node-down chaos soak mutants lint rules crds chart tools build image install bench clean-tools
+.PHONY: help prerequisites demo test test-share test-full acceptance e2e-binary kind-up kind-down e2e-kind e2e-pods node node-down chaos soak mutants fuzz lint rules crds chart tools build image install bench clean-tools
 
 help:
 	@printf '%s\n' \
@@ -22,6 +22,7 @@ help:
 	  'make chaos       publications while everything is killed and cut, on seeds 1 to 3 (CHAOS_SEEDS=1..40 runs more)' \
 	  'make soak        hours of it: large model configurations, 200,000 simulated runs, 400 tables against plain SQL, chaos on seeds 1 to 40' \
 	  'make mutants     which changes of the protocol crate no test notices (ONLY="authority/mod.rs" tries one file)' \
+	  'make fuzz        our parsers under libFuzzer, for 10 minutes each (FUZZ_SECONDS=60 sets another time, ONLY=files runs one target)' \
 	  'make image       the static binary in an image of its own, IMAGE=name:tag (docs/operations/deployment.md)' \
 	  'make install     builds and pushes IMAGE=registry/name:tag, and installs the chart in the current context of kubectl' \
 	  'make bench       what a publication costs, against the same SQL by hand, and what 10,000 finished ones cost (docs/internals/benchmarks.md)' \
@@ -117,6 +118,10 @@ bench: tools
 mutants:
 	@tools/setup mutants
 	@tools/mutants $(ONLY)
+
+fuzz:
+	@tools/setup fuzz
+	@tools/fuzz $(if $(FUZZ_SECONDS),--seconds $(FUZZ_SECONDS)) $(ONLY)
 
 # With APPEND=1, target/suites.ran keeps the results of the run before.
 lint: prerequisites

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 /// Modules that may name any other: crate roots, re-exports, and code that only tests use.
-const OUTSIDE: [&str; 6] = ["lib", "main", "mod", "released", "model", "build"];
+const OUTSIDE: [&str; 7] = ["lib", "main", "mod", "released", "model", "fuzzing", "build"];
 
 fn stem(path: &Path) -> String {
     path.file_stem().unwrap().to_string_lossy().into_owned()

@@ -35,6 +35,8 @@ pub mod receipt;
 
 pub mod driver;
 
+#[cfg(any(test, fuzzing))]
+pub mod fuzzing;
 #[cfg(test)]
 mod model;
 mod released;

@@ -5,7 +5,7 @@
 mod fuzz_support;
 mod support;
 
-use fuzz_support::{Corpus, mutate, render, render_statement, row_text, rows_of};
+use fuzz_support::{Corpus, mutate, record_row, render, render_statement, row_text, rows_of};
 use publication_protocol::observation::generation::EngineFull;
 use publication_protocol::observation::queue::{QueueView, Sought, view};
 use publication_protocol::record::{RawRow, Record};
@@ -49,23 +49,6 @@ fn fuzz(target: &'static str, check: impl Fn(&str, &mut ChaCha8Rng) -> bool + Sy
     assert!(accepted > 0, "{target}: every input was refused");
     if number("FUZZ").is_some() {
         write(&format!("fuzz-{target}"), &serde_json::json!({"fuzz_executions": wanted, "violations": 0}));
-    }
-}
-
-/// A row from text: the columns in one line, the payload in the rest; its digest is made to fit.
-fn record_row(text: &str) -> RawRow {
-    let (columns, payload) = text.split_once('\n').unwrap_or((text, ""));
-    let mut columns = columns.split(' ').map(str::to_owned);
-    let mut next = || columns.next().unwrap_or_default();
-    let (target_key, operation_id, fence_token, phase) = (next(), next(), next(), next());
-    RawRow {
-        target_key,
-        operation_id,
-        fence_token,
-        phase,
-        dispatch_epoch: next().parse().unwrap_or(0),
-        payload: payload.to_owned(),
-        payload_sha256: Digest::of_bytes(payload.as_bytes()).to_string(),
     }
 }
 

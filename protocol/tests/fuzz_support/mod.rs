@@ -1,8 +1,12 @@
 //! Corpus, mutation, and texts of what the codecs read.
 
+mod texts;
+
+pub use texts::{record_row, render, rows_of};
+
 use crate::support::build::render as statement_text;
-use publication_protocol::observation::queue::{ExceptionText, QueueRow};
-use publication_protocol::sql::parse::{Statement, Token};
+use publication_protocol::observation::queue::QueueRow;
+use publication_protocol::sql::parse::Statement;
 use rand::Rng;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
@@ -132,27 +136,6 @@ fn border(text: &str, rng: &mut ChaCha8Rng) -> usize {
     (0..=at).rev().find(|at| text.is_char_boundary(*at)).unwrap_or(0)
 }
 
-fn escaped(text: &str, quote: char) -> String {
-    let inside: String =
-        text.chars().flat_map(|c| if c == quote || c == '\\' { vec!['\\', c] } else { vec![c] }).collect();
-    format!("{quote}{inside}{quote}")
-}
-
-/// Tokens in one spelling of several.
-pub fn render(tokens: &[Token]) -> String {
-    let mut text = String::new();
-    for token in tokens {
-        match token {
-            Token::Word(word) | Token::Number(word) => text.push_str(word),
-            Token::Quoted(name) => text.push_str(&escaped(name, '`')),
-            Token::Text(value) => text.push_str(&escaped(value, '\'')),
-            Token::Symbol(c) => text.push(*c),
-        }
-        text.push(' ');
-    }
-    text
-}
-
 pub fn render_statement(statement: &Statement) -> String {
     statement_text(statement)
 }
@@ -172,28 +155,4 @@ pub fn row_text(row: &QueueRow) -> String {
         format!("{:?}", row.exception_text),
     ]
     .join("\t")
-}
-
-pub fn rows_of(text: &str) -> Vec<QueueRow> {
-    text.split('\n').map(row_of).collect()
-}
-
-fn row_of(line: &str) -> QueueRow {
-    let mut cells = line.split('\t').map(|cell| (cell != "\\N").then(|| cell.to_owned()));
-    let mut next = || cells.next().flatten();
-    QueueRow {
-        entry: next().unwrap_or_default(),
-        token: next().unwrap_or_default(),
-        cluster: next().unwrap_or_default(),
-        query: next().unwrap_or_default(),
-        host: next(),
-        port: next().and_then(|p| p.parse().ok()),
-        status: next(),
-        exception_code: next().and_then(|c| c.parse().ok()),
-        exception_text: match next().as_deref() {
-            Some("Empty") => ExceptionText::Empty,
-            Some("Some") => ExceptionText::Some,
-            _ => ExceptionText::Null,
-        },
-    }
 }
