@@ -138,6 +138,19 @@ pub fn publication_cluster(endpoints: &[String]) -> Value {
     })
 }
 
+/// Turns on the checks that `init` writes into a PublicationCluster.
+pub fn as_after_init(cluster: &mut Value) {
+    for (field, value) in [
+        ("membership", json!("Follow")),
+        ("recovery", json!("Automatic")),
+        ("staleCandidates", json!("Refuse")),
+        ("targetWrites", json!("Refuse")),
+        ("accept", json!({"dependents": ["View", "MaterializedView", "Dictionary"]})),
+    ] {
+        cluster["spec"][field] = value;
+    }
+}
+
 /// A condition of an object's status by type.
 pub fn condition<'a>(object: &'a Value, kind: &str) -> Option<&'a Value> {
     object["status"]["conditions"].as_array()?.iter().find(|c| c["type"] == kind)

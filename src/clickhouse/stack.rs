@@ -1,15 +1,19 @@
 //! Several reads of one server in one request.
 //!
 //! A server spends about as long on a request as on two reads of a system table, and twice as long on a read in a scalar
-//! subquery. So reads that need no order are the branches of one UNION ALL, and their rows are sorted out here.
+//! subquery. So reads that need no order are the branches of one UNION ALL, and their rows are sorted out here. Reads
+//! that begin at the same moment, as under `join`, need no order either, and share their request.
 
 use super::rows::rows;
 use super::sql::{self, Inner, Sql};
 use super::transport::Endpoint;
+use super::transport::batch::{Answer, Waiting};
 use super::transport::connection::Connection;
 use publication_protocol::observation::failure::{ReadFailure, Silence};
 use publication_protocol::types::identity::ServerUuid;
-use publication_protocol::types::server_error::TOO_MANY_ROWS_OR_BYTES;
+use publication_protocol::types::server_error::{
+    TIMEOUT_EXCEEDED, TOO_MANY_ROWS_OR_BYTES, TOO_MANY_SIMULTANEOUS_QUERIES,
+};
 use serde::de::DeserializeOwned;
 use std::collections::VecDeque;
 
@@ -66,17 +70,28 @@ pub(super) struct Stack {
     reads: VecDeque<Vec<String>>,
 }
 
+impl From<Answer> for Stack {
+    fn from(Answer { server, version, reads }: Answer) -> Self {
+        Self { server, version, reads: reads.into() }
+    }
+}
+
 impl Stack {
-    /// The server refuses or answers the reads as a whole.
+    /// The server refuses or answers these reads as a whole, whatever becomes of others in the same request.
     pub(super) async fn read(
         connection: &Connection,
         endpoint: &Endpoint,
         reads: &[Inner],
     ) -> Result<Self, ReadFailure> {
-        Ok(Self::read_with::<()>(connection, endpoint, reads).await?.0)
+        let (batch, answer) = connection.batches.join(endpoint.label(), reads).await;
+        send_together(connection, endpoint, batch).await;
+        match answer.await {
+            Ok(answer) => answer.map(Self::from),
+            Err(_) => Ok(Self::read_with::<()>(connection, endpoint, reads).await?.0),
+        }
     }
 
-    /// The same, but `L` gets the rows of its read, which has none in the stack.
+    /// Reads in a request of its own. `L` gets the rows of its read, which has none in the stack.
     pub(super) async fn read_with<L: LargeRead>(
         connection: &Connection,
         endpoint: &Endpoint,
@@ -105,5 +120,38 @@ impl Stack {
     pub(super) fn rows<T: DeserializeOwned>(&mut self) -> Result<Vec<T>, ReadFailure> {
         let rows = self.reads.pop_front().unwrap_or_default();
         rows.iter().map(|row| serde_json::from_str(row).map_err(|_| ReadFailure::Malformed)).collect()
+    }
+}
+
+/// Sends the reads of several callers in one request. A caller that is alone gets no answer, and neither do those of a request that
+/// the server refuses, so that each then learns whether its own reads were the cause.
+async fn send_together(connection: &Connection, endpoint: &Endpoint, batch: Vec<Waiting>) {
+    if batch.len() < 2 {
+        return;
+    }
+    let reads = Vec::from_iter(batch.iter().flat_map(|it| it.reads.iter().cloned()));
+    let mut found = Stack::read_with::<()>(connection, endpoint, &reads).await;
+    for Waiting { reads, answer, .. } in batch {
+        let own = match &mut found {
+            Ok((Stack { server, version, reads: rows }, ())) => Ok(Answer {
+                server: server.clone(),
+                version: version.clone(),
+                reads: rows.drain(..reads.len()).collect(),
+            }),
+            Err(failure) if is_worth_splitting(*failure) => return,
+            Err(failure) => Err(*failure),
+        };
+        // The caller may have been dropped meanwhile.
+        let _ = answer.send(own);
+    }
+}
+
+/// Whether the reads may do better on their own, or show which of them failed.
+fn is_worth_splitting(failure: ReadFailure) -> bool {
+    match failure {
+        ReadFailure::NoAnswer(Silence::Server(code)) => {
+            !matches!(code, TIMEOUT_EXCEEDED | TOO_MANY_SIMULTANEOUS_QUERIES)
+        }
+        failure => !failure.is_silence(),
     }
 }

@@ -130,6 +130,8 @@ pub(crate) struct Wakeups {
     placements: UnboundedSender<ObjectRef<ExtendedCluster>>,
     paused: UnboundedSender<ObjectRef<ExtendedCluster>>,
     rebuilds: UnboundedSender<ObjectRef<TableRebuild>>,
+    /// A rebuild that has paused inserts waits within its pass, until its publication has written its record.
+    pub(crate) switching: tokio::sync::watch::Sender<()>,
 }
 
 /// The receiving ends of [`Wakeups`].
@@ -167,6 +169,7 @@ impl Wakeups {
                 placements: placements.0,
                 paused: paused.0,
                 rebuilds: rebuilds.0,
+                switching: tokio::sync::watch::Sender::new(()),
             },
             Woken {
                 publications: publications.1,

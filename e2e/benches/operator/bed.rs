@@ -7,7 +7,7 @@ use publication_e2e::error::{Context, Error};
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{self, CLUSTER_OBJECT, PLATFORM, Publication};
 use publication_e2e::{Environment, Options, Result};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 pub const SPACE: &str = "shop";
 pub const DATABASE: &str = "shop";
@@ -65,15 +65,7 @@ pub async fn as_after_init(env: &Environment) -> Result<()> {
     let mut cluster = env.publication_cluster();
     let present = env.control_plane.object(Kind::Cluster, PLATFORM, CLUSTER_OBJECT).await?;
     cluster["spec"] = present.unwrap_or_default()["spec"].take();
-    for (field, value) in [
-        ("membership", json!("Follow")),
-        ("recovery", json!("Automatic")),
-        ("staleCandidates", json!("Refuse")),
-        ("targetWrites", json!("Refuse")),
-        ("accept", json!({"dependents": ["View", "MaterializedView", "Dictionary"]})),
-    ] {
-        cluster["spec"][field] = value;
-    }
+    manifests::as_after_init(&mut cluster);
     examined(env, &cluster).await
 }
 

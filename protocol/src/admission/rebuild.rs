@@ -64,6 +64,11 @@ impl Terms {
     pub(crate) fn is_filling(&self) -> bool {
         self.rebuild.as_ref().is_some_and(|gate| gate.stage() != Some(Stage::Sealed))
     }
+
+    /// The rebuild's copy has not caught up yet.
+    pub(crate) fn is_copying(&self) -> bool {
+        matches!(self.rebuild.as_ref().and_then(Gate::stage), Some(Stage::Pending | Stage::Copying))
+    }
 }
 
 impl Gate {

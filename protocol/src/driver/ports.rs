@@ -9,6 +9,7 @@ use crate::authority::local::{LocalOutcome, LocalPermit, SyncAsk};
 use crate::authority::read::AuthorityRead;
 use crate::authority::refusal::Refusal;
 use crate::authority::{DispatchPermit, Mutation, MutationAnswer, Now};
+use crate::driver::examination::{Beside, FirstReads};
 use crate::observation::backlog::Backlog;
 use crate::observation::database::{DatabaseAnswer, DatabaseAsk};
 use crate::observation::failure::ReadFailure;
@@ -81,6 +82,11 @@ pub trait Catalog {
     ) -> impl Future<Output = (MembersAnswer, Option<AuthorityRead>)> + Send {
         let members = self.members(ask);
         async { (members.await, None) }
+    }
+    /// [`Self::members`] with further reads, in fewer requests. With the default, the driver makes each read by itself.
+    #[doc(hidden)]
+    fn first_reads(&self, _ask: &MembersAsk, _beside: &Beside) -> impl Future<Output = Option<FirstReads>> + Send {
+        std::future::ready(None)
     }
     /// What an admitted operation would run into later (B-4, B-7, B-9), each member at its own endpoint.
     fn preflight(&self, ask: &PreflightAsk) -> impl Future<Output = PreflightAnswer> + Send;

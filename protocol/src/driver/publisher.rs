@@ -3,10 +3,12 @@
 pub use crate::released::passes::{pass, reconcile, resume};
 
 use crate::admission::{Terms, failing_queue, is_behind};
+use crate::driver::examination::{Answer, Beside, FirstReads};
 use crate::driver::intent::Intent;
 use crate::driver::placement;
 use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Owners};
 use crate::driver::{Driver, ObjectState, PortAnswer, PortCall, Report, Tick};
+use crate::observation::members::MembersAsk;
 use crate::sql::parse::TableName;
 use crate::types::identity::Names;
 use crate::types::phase::Phase;
@@ -79,12 +81,9 @@ pub(crate) async fn drive(
         driver.pass.report.passed.iter().skip(known).copied().for_each(&written);
         answer = match call {
             PortCall::ReadRecord(key) => PortAnswer::Record(control.read_all(&key).await),
-            PortCall::Members { ask, with_activity } => {
-                let activity = if with_activity { Some(catalog.activity().await) } else { None };
-                PortAnswer::Members { members: catalog.members(&ask).await, activity }
-            }
+            PortCall::Members { ask, beside } => members(catalog, &ask, &beside).await,
             PortCall::States(ask) => {
-                PortAnswer::Members { members: catalog.states(&ask).await, activity: None }
+                PortAnswer::Members { members: catalog.states(&ask).await, activity: None, further: Vec::new() }
             }
             PortCall::Database(ask) => PortAnswer::Database(catalog.database(&ask).await),
             PortCall::Partitions(ask) => PortAnswer::Partitions(catalog.partitions(&ask).await),
@@ -117,6 +116,15 @@ pub(crate) async fn drive(
             }
         };
     }
+}
+
+async fn members(catalog: &impl Catalog, ask: &MembersAsk, beside: &Beside) -> PortAnswer {
+    if let Some(FirstReads { members, activity, creations, preflight }) = catalog.first_reads(ask, beside).await {
+        let further = creations.map(Answer::Creations).into_iter().chain(preflight.map(Answer::Preflight));
+        return PortAnswer::Members { members, activity, further: further.collect() };
+    }
+    let activity = if beside.activity { Some(catalog.activity().await) } else { None };
+    PortAnswer::Members { members: catalog.members(ask).await, activity, further: Vec::new() }
 }
 
 /// If a replica of the candidate is behind because its queue keeps failing, the report says so first. No other pass pays for this read.

@@ -84,7 +84,7 @@ impl Driver {
         let answer = match input {
             Input::Begin => PortAnswer::Begin,
             Input::Slot(read) => PortAnswer::Record(read),
-            Input::Members(members) => PortAnswer::Members { members, activity },
+            Input::Members(members) => PortAnswer::Members { members, activity, further: Vec::new() },
             Input::Preflight(answer) => PortAnswer::Examined(Answer::Preflight(answer)),
             Input::Scan(rows) => PortAnswer::Scan(rows),
             Input::Backlog(entries) => PortAnswer::Backlog(entries),
@@ -96,8 +96,8 @@ impl Driver {
         };
         match self.step(answer, tick) {
             PortCall::ReadRecord(key) => Call::ReadSlot(key),
-            PortCall::Members { ask, with_activity } => {
-                self.activity.is_wanted = with_activity;
+            PortCall::Members { ask, beside } => {
+                self.activity.is_wanted = beside.activity;
                 Call::Members(ask)
             }
             PortCall::States(ask) => Call::Members(ask),

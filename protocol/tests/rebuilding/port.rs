@@ -284,6 +284,10 @@ impl Process for Ports {
         }
     }
 
+    async fn wait_for_the_publication(&self) {
+        self.sleep(80).await;
+    }
+
     fn announce(&self, _: &View) {}
 
     fn shows_the_pause(&self) -> bool {

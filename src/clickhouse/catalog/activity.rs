@@ -1,6 +1,6 @@
 //! N-2, N-3: reads the writes in flight on each member, without a Keeper request. Rows only: the protocol judges.
 
-use crate::clickhouse::sql::activity as sql;
+use crate::clickhouse::sql::{activity as sql, identity};
 use crate::clickhouse::stack::Stack;
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
@@ -27,12 +27,12 @@ async fn one(connection: &Connection, endpoint: &Endpoint) -> Result<MemberActiv
 }
 
 async fn look(connection: &Connection, endpoint: &Endpoint) -> Result<MemberActivity, ReadFailure> {
-    let reads = [sql::permissions(), sql::queries(), sql::queued(), sql::forwarders()];
+    let reads = [sql::permissions_and_queries(), sql::queued(), sql::forwarders()];
     let mut stack = Stack::read(connection, endpoint, &reads).await?;
     let mut its = MemberActivity::idle(stack.server.clone());
-    let values = stack.rows::<Vec<String>>()?.pop().ok_or(ReadFailure::Malformed)?;
+    let (values, queries): (Vec<String>, Vec<_>) = stack.rows()?.pop().ok_or(ReadFailure::Malformed)?;
     its.settings = DDL_SETTINGS.iter().map(|(name, _)| (*name).to_owned()).zip(values).collect();
-    for (id, user, database, head, function) in stack.rows()? {
+    for (id, user, database, head, function) in queries {
         its.queries.push(RunningQuery { id, user, database, head, function });
     }
     for (database, table, id) in stack.rows()? {
@@ -55,7 +55,7 @@ async fn look(connection: &Connection, endpoint: &Endpoint) -> Result<MemberActi
             reads.extend([sql::triggers(), sql::just_written()]);
         }
         // It always has a row, which says who answers.
-        reads.push(sql::permissions());
+        reads.push(identity());
         let mut stack = Stack::read(connection, endpoint, &reads).await?;
         its.holding = stack.rows()?.into_iter().map(named).collect();
         if has_views {

@@ -3,10 +3,12 @@
 //! Both can be repeated at will, so they need no permit and leave nothing in the record.
 
 use crate::clickhouse::rows::{DefinitionRow, rows};
+use crate::clickhouse::stack::Stack;
 use crate::clickhouse::transport::connection::Connection;
 use crate::clickhouse::transport::{Answer, Endpoint};
 use crate::clickhouse::{catalog::preflight::definition, sql::aftermath as sql};
 use futures::future::join_all;
+use futures::join;
 use publication_protocol::admission::preflight::ConfiguredDictionary;
 use publication_protocol::admission::preflight::aftermath::readers_of;
 use publication_protocol::admission::preflight::drop_limit::{RetainedSize, RetainedSizes};
@@ -17,20 +19,23 @@ use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::Finding;
 use publication_protocol::types::rule::Rule;
 use publication_protocol::types::server_error::ACCESS_DENIED;
+use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// How long success waits for one dictionary.
 const RELOAD_WAIT: Duration = Duration::from_secs(60);
 
+/// [`sql::loaded_dictionaries`]
+#[derive(Deserialize)]
+struct DictionaryRow {
+    database: String,
+    name: String,
+    id: String,
+    source: String,
+}
+
 rows! {
-    /// [`sql::loaded_dictionaries`]
-    DictionaryRow of "system.dictionaries" {
-        database: String,
-        name: String,
-        id: String,
-        source: String,
-    }
     /// [`sql::uncovered_policies`]
     UncoveredRow of "system.row_policies" {
         short_name: String,
@@ -55,18 +60,15 @@ pub(crate) async fn settle(
     retained: Option<&str>,
 ) -> Vec<Finding> {
     let each = connection.endpoints().iter().map(|endpoint| async move {
-        let mut left = Vec::new();
-        if let Some(retained) = retained {
-            let unread = |_| {
-                vec![format!(
-                    "row policies of {} could not be read, and none covers {retained}",
-                    target.table
-                )]
-            };
-            left = policies(connection, endpoint, target, retained).await.unwrap_or_else(unread);
-        }
+        let uncovered = async {
+            let Some(retained) = retained else { return Vec::new() };
+            let unread =
+                |_| vec![format!("row policies of {} could not be read, and none covers {retained}", target.table)];
+            policies(connection, endpoint, target, retained).await.unwrap_or_else(unread)
+        };
+        let (mut left, reloaded) = join!(uncovered, reload(connection, endpoint, target));
         let unread = |_| vec!["dictionaries could not be listed; run SYSTEM RELOAD DICTIONARIES".to_owned()];
-        left.extend(reload(connection, endpoint, target).await.unwrap_or_else(unread));
+        left.extend(reloaded.unwrap_or_else(unread));
         left
     });
     let mut found: BTreeMap<String, Vec<&str>> = BTreeMap::new();
@@ -85,8 +87,8 @@ async fn reload(
     endpoint: &Endpoint,
     target: &TableName,
 ) -> Result<Vec<String>, ReadFailure> {
-    let loaded: Vec<DictionaryRow> =
-        connection.read_any(endpoint, &sql::loaded_dictionaries().here()).await?;
+    let mut stack = Stack::read(connection, endpoint, &[sql::loaded_dictionaries()]).await?;
+    let (loaded,): (Vec<DictionaryRow>,) = stack.rows()?.pop().ok_or(ReadFailure::Malformed)?;
     if loaded.is_empty() {
         return Ok(Vec::new());
     }
@@ -130,7 +132,7 @@ async fn policies(
     retained: &str,
 ) -> Result<Vec<String>, ReadFailure> {
     let rows: Vec<UncoveredRow> =
-        connection.read_any(endpoint, &sql::uncovered_policies(target, retained).here()).await?;
+        Stack::read(connection, endpoint, &[sql::uncovered_policies(target, retained)]).await?.rows()?;
     let text = |row: UncoveredRow| {
         let mut to: Vec<String> = row.listed.iter().map(|name| identifier(name)).collect();
         if row.to_all != 0 {

@@ -25,7 +25,10 @@ pub(super) enum Depth {
 
 /// With the table whose health is wanted. An IN list must not be empty, and no table has an empty name.
 pub(super) fn names(ask: &MembersAsk) -> Vec<&str> {
-    ask.names.iter().map(String::as_str).chain([ask.health_of.as_deref().unwrap_or_default()]).collect()
+    let mut names = Vec::from_iter(ask.names.iter().map(String::as_str));
+    let health_of = ask.health_of.as_deref().unwrap_or_default();
+    names.extend((!names.contains(&health_of)).then_some(health_of));
+    names
 }
 
 /// What [`sql::look`] gives, at the member's own endpoint and for less.

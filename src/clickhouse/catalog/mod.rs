@@ -8,6 +8,7 @@ pub mod checkup;
 mod copies;
 mod creations;
 mod distribution;
+mod first_reads;
 pub(crate) mod leftovers;
 mod members;
 mod partitions;
@@ -38,6 +39,7 @@ use publication_protocol::admission::preflight::drop_limit::RetainedSizes;
 use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::authority::local::{LocalOutcome, SyncAsk};
 use publication_protocol::authority::read::AuthorityRead;
+use publication_protocol::driver::examination::{Beside, FirstReads};
 use publication_protocol::driver::ports::Catalog;
 use publication_protocol::observation::database::{DatabaseAnswer, DatabaseAsk};
 use publication_protocol::observation::failure::ReadFailure;
@@ -155,9 +157,18 @@ impl MemberCatalog {
         depth: Depth,
     ) -> Result<MemberAnswer, ReadFailure> {
         let (server, look) = members::look(&self.connection, endpoint, ask, depth).await?;
-        let looks = vec![look];
-        let counts = self.count(From::Server(endpoint, &server), ask, &looks).await?;
-        let [member] = <[_; 1]>::try_from(answers(&self.connection, ask, looks, &counts)?)
+        let counts = self.count(From::Server(endpoint, &server), ask, std::slice::from_ref(&look)).await?;
+        self.member(endpoint, ask, look, &counts).await
+    }
+
+    async fn member(
+        &self,
+        endpoint: &Endpoint,
+        ask: &MembersAsk,
+        look: LookRow,
+        counts: &[CountRow],
+    ) -> Result<MemberAnswer, ReadFailure> {
+        let [member] = <[_; 1]>::try_from(answers(&self.connection, ask, vec![look], counts)?)
             .map_err(|_| ReadFailure::Malformed)?;
         self.surely_absent(endpoint, &ask.database, &member).await?;
         Ok(member)
@@ -262,6 +273,13 @@ impl Catalog for MemberCatalog {
             Scope::Cluster => self.through_one(ask).await,
             Scope::Each => self.each(ask, Depth::Whole).await,
         }
+    }
+
+    async fn first_reads(&self, ask: &MembersAsk, beside: &Beside) -> Option<FirstReads> {
+        Some(match &beside.preflight {
+            Some(preflight) => self.all_at_once(ask, beside, preflight).await,
+            None => self.in_order(ask, beside).await,
+        })
     }
 
     async fn retained_sizes(&self, database: &str, target: &str) -> RetainedSizes {

@@ -23,9 +23,9 @@ use publication_protocol::admission::preflight::{
     PreflightAsk, ReplicaSet, TableUse,
 };
 use publication_protocol::authority::control_table::FACADE_TABLE;
-use publication_protocol::observation::failure::{ReadFailure, Silence};
+use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::sql::parse::TableName;
-use publication_protocol::types::server_error::{TIMEOUT_EXCEEDED, TOO_MANY_SIMULTANEOUS_QUERIES};
+use std::collections::BTreeSet;
 
 /// What reads take: the catalogs; beside that, some have a right of their own.
 pub(in crate::clickhouse) const SELECT_SYSTEM: &[Right] = &[Right::ReadSystem];
@@ -53,12 +53,14 @@ impl MemberCatalog {
             TableName { database: connection.control_database().to_owned(), table: FACADE_TABLE.to_owned() };
         let mut answer =
             PreflightAnswer { members: Vec::new(), failures: Vec::new(), facade, backlog: Vec::new() };
+        let mut seen = Vec::new();
         for look in looks {
             match look {
-                Ok(facts) => answer.members.push(facts),
+                Ok(look) => seen.push(look),
                 Err(failures) => answer.failures.extend(failures),
             }
         }
+        answer.members = with_shared_paths(seen, ask);
         match backlog {
             Ok(entries) => answer.backlog = entries,
             Err((endpoint, failure)) => {
@@ -77,27 +79,51 @@ pub(in crate::clickhouse) fn failed(
     FailedRead { endpoint: endpoint.label().to_owned(), failure, needs }
 }
 
-async fn one(
-    connection: &Connection,
-    endpoint: &Endpoint,
-    ask: &PreflightAsk,
-) -> Result<MemberFacts, Vec<FailedRead>> {
+/// What one server has answered.
+struct Look {
+    facts: MemberFacts,
+    /// Each replicated table, with its Keeper path.
+    paths: Vec<(TableName, String)>,
+}
+
+async fn one(connection: &Connection, endpoint: &Endpoint, ask: &PreflightAsk) -> Result<Look, Vec<FailedRead>> {
     let look = || async {
         let stack = read(connection, endpoint, ask).await?;
         facts(stack, ask).map_err(|failure| vec![failed(endpoint, failure, SELECT_SYSTEM)])
     };
-    let mut facts = look().await?;
+    let mut found = look().await?;
     // A table that is dropped during the read has an empty definition too, and is gone from the next one.
-    if facts.definitions.iter().any(|it| it.create_query.is_empty()) {
-        facts = look().await?;
+    if found.facts.definitions.iter().any(|it| it.create_query.is_empty()) {
+        found = look().await?;
     }
     let matters = |grant: &Grant| prefixes::matters(grant, ask, connection.control_database());
-    let marked = prefixes::mark(connection, endpoint, &mut facts.grants, matters).await;
+    let marked = prefixes::mark(connection, endpoint, &mut found.facts.grants, matters).await;
     marked.map_err(|failure| vec![failed(endpoint, failure, SHOW_GRANTS)])?;
-    Ok(facts)
+    Ok(found)
 }
 
-/// If the server refuses the reads together, each is made alone: every missing right is named at once (K19).
+/// Finds the tables under a Keeper path of the candidate, and below one of the target. Each shard has its own paths (P-1).
+fn with_shared_paths(looks: Vec<Look>, ask: &PreflightAsk) -> Vec<MemberFacts> {
+    let paths_of = |name: &str| {
+        let all = looks.iter().flat_map(|it| &it.paths);
+        let own = all.filter(|(it, _)| it.database == ask.database && it.table == name);
+        BTreeSet::from_iter(own.map(|(_, path)| path.clone()))
+    };
+    let (mut new, mut old) = (paths_of(&ask.candidate), paths_of(&ask.target));
+    new.insert(ask.zookeeper_path.clone());
+    old.extend(ask.replaced_path.clone());
+    let old = Vec::from_iter(old.iter().map(|path| format!("{}/", path.trim_end_matches('/'))));
+    let each = looks.into_iter().map(|Look { facts, paths }| {
+        let at = |wanted: &dyn Fn(&String) -> bool| {
+            paths.iter().filter(|(_, path)| wanted(path)).map(|(table, _)| table.clone()).collect()
+        };
+        let below_target = at(&|path| old.iter().any(|old| path.starts_with(old)));
+        MemberFacts { same_path: at(&|path| new.contains(path)), below_target, ..facts }
+    });
+    each.collect()
+}
+
+/// The reads share one request. If the server refuses that, each is made alone, so every missing right is named at once.
 async fn read(
     connection: &Connection,
     endpoint: &Endpoint,
@@ -118,42 +144,21 @@ async fn read(
     ]
     .into_iter()
     .unzip();
-    let whole = match Stack::read(connection, endpoint, &reads).await {
-        Ok(stack) => return Ok(stack),
-        Err(failure) => failure,
-    };
+    let each = join_all(reads.chunks(1).map(|read| Stack::read(connection, endpoint, read))).await;
     let (mut stacks, mut failures) = (Vec::new(), Vec::new());
-    if is_worth_splitting(whole) {
-        let each = join_all(reads.chunks(1).map(|read| Stack::read(connection, endpoint, read))).await;
-        for (found, (needs, of)) in each.into_iter().zip(needs) {
-            match found {
-                Ok(stack) => stacks.push(stack),
-                Err(ReadFailure::NotText(_)) => {
-                    failures.push(failed(endpoint, ReadFailure::NotText(of), needs));
-                }
-                Err(failure) => failures.push(failed(endpoint, failure, needs)),
-            }
+    for (found, (needs, of)) in each.into_iter().zip(needs) {
+        match found {
+            Ok(stack) => stacks.push(stack),
+            Err(ReadFailure::NotText(_)) => failures.push(failed(endpoint, ReadFailure::NotText(of), needs)),
+            Err(failure) => failures.push(failed(endpoint, failure, needs)),
         }
-        failures.dedup();
     }
-    if !failures.is_empty() {
-        return Err(failures);
-    }
-    stacks.into_iter().reduce(Stack::then).ok_or_else(|| vec![failed(endpoint, whole, SELECT_SYSTEM)])
-}
-
-/// Whether the reads may do better on their own, or show which of them failed.
-fn is_worth_splitting(failure: ReadFailure) -> bool {
-    match failure {
-        ReadFailure::NoAnswer(Silence::Server(code)) => {
-            !matches!(code, TIMEOUT_EXCEEDED | TOO_MANY_SIMULTANEOUS_QUERIES)
-        }
-        failure => !failure.is_silence(),
-    }
+    failures.dedup();
+    stacks.into_iter().reduce(Stack::then).filter(|_| failures.is_empty()).ok_or(failures)
 }
 
 /// Takes the rows in the order of [`read`].
-fn facts(mut stack: Stack, ask: &PreflightAsk) -> Result<MemberFacts, ReadFailure> {
+fn facts(mut stack: Stack, ask: &PreflightAsk) -> Result<Look, ReadFailure> {
     let mut definitions: Vec<DefinitionRow> = stack.rows()?;
     let (uses, own): (Vec<UseRow>, Vec<DefinitionRow>) = stack.rows()?.into_iter().unzip();
     let paths: Vec<(String, String, String)> = stack.rows()?;
@@ -182,19 +187,7 @@ fn facts(mut stack: Stack, ask: &PreflightAsk) -> Result<MemberFacts, ReadFailur
     definitions.extend(
         policies.iter().filter(|(row, _)| row.table != ask.candidate).map(|(_, filter)| filter.clone()),
     );
-    // P-1: the ask has the paths of one shard, and the server may be of another.
-    let path_of = |name: &str| {
-        let found = paths.iter().find(|(database, table, _)| *database == ask.database && table == name);
-        found.map(|(.., path)| path.as_str())
-    };
-    let new = [Some(ask.zookeeper_path.as_str()), path_of(&ask.candidate)];
-    let old = [ask.replaced_path.as_deref(), path_of(&ask.target)].into_iter().flatten();
-    let old: Vec<String> = old.map(|path| format!("{}/", path.trim_end_matches('/'))).collect();
-    let at = |wanted: &dyn Fn(&str) -> bool| {
-        let found = paths.iter().filter(|(.., path)| wanted(path)).cloned();
-        found.map(|(database, table, _)| TableName { database, table }).collect()
-    };
-    Ok(MemberFacts {
+    let facts = MemberFacts {
         server_uuid: stack.server,
         server_version: stack.version,
         definitions: definitions.into_iter().map(definition).chain(filtered).chain(settings).collect(),
@@ -208,8 +201,8 @@ fn facts(mut stack: Stack, ask: &PreflightAsk) -> Result<MemberFacts, ReadFailur
             .map(|(row, _)| Policy { name: row.short_name, table: row.table, effect: row.effect })
             .collect(),
         grants: grants.into_iter().map(grant).collect(),
-        same_path: at(&|path| new.contains(&Some(path))),
-        below_target: at(&|path| old.iter().any(|old| path.starts_with(old))),
+        same_path: Vec::new(),
+        below_target: Vec::new(),
         replicas: replica_sets
             .into_iter()
             .map(|row| ReplicaSet {
@@ -220,7 +213,9 @@ fn facts(mut stack: Stack, ask: &PreflightAsk) -> Result<MemberFacts, ReadFailur
             })
             .collect(),
         limits: judged_limits(&limits),
-    })
+    };
+    let paths = paths.into_iter().map(|(database, table, path)| (TableName { database, table }, path));
+    Ok(Look { facts, paths: paths.collect() })
 }
 
 pub(super) fn definition(row: DefinitionRow) -> Definition {

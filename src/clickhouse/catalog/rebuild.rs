@@ -40,8 +40,8 @@ async fn one(
     if parts.is_malformed {
         return Err(ReadFailure::Malformed);
     }
-    let (now_ms,) = stack.rows()?.pop().ok_or(ReadFailure::Malformed)?;
-    let running = stack.rows::<(String, u64)>()?.into_iter().collect();
+    let (now_ms, running): (u64, Vec<(String, u64)>) = stack.rows()?.pop().ok_or(ReadFailure::Malformed)?;
+    let running = running.into_iter().collect();
     let tables: Vec<(String, String, String, String, String, String)> = stack.rows()?;
     let replicated: Vec<(String,)> = stack.rows()?;
     let paths: Vec<(String, String, String)> = stack.rows()?;

@@ -42,9 +42,7 @@ impl DistributedDdl {
             Err(late) => return (SendOutcome::NotSent(late), None),
             Ok(in_time) => in_time.not_sent(),
         };
-        if let Some(queue) = &self.keeper {
-            queue.expect_entry();
-        }
+        let _sending = self.keeper.as_ref().map(|queue| queue.expect_entry());
         let gate = PermitGate::new(permit, Arc::clone(&self.clock));
         let (sent, response) = self.submit(endpoint, &statement, &token, Some(gate.ask()), lifted).await;
         let held = gate.take();

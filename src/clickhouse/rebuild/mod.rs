@@ -60,9 +60,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 use system_tables::SystemTables;
+use tokio::sync::{Mutex, watch};
 
 /// If the first server has not read the record by then, the pass asks which servers answer.
 const FIRST_SERVER_WAIT: Duration = Duration::from_secs(1);
+/// A repair, or another process, may write the publication's record too.
+const PUBLICATION_WAIT: Duration = Duration::from_secs(1);
+const PUBLICATION_POLL: Duration = Duration::from_millis(100);
 
 /// The servers of one pass.
 pub(crate) struct Servers<'a> {
@@ -74,6 +78,8 @@ pub(crate) struct Servers<'a> {
     pub(crate) user: Option<Connection>,
     /// Of one comparison.
     pub(crate) memory_bytes: u64,
+    /// It changes when a rebuild's publication has written its record. Without it, the pass polls.
+    pub(crate) published: Option<Mutex<watch::Receiver<()>>>,
     pub(crate) announce: &'a (dyn Fn(&View) + Sync),
     pub(crate) shows_the_pause: &'a (dyn Fn() -> bool + Sync),
     pub(crate) is_interrupted: &'a (dyn Fn() -> bool + Sync),
@@ -90,6 +96,7 @@ impl Servers<'_> {
             catalog,
             user: None,
             memory_bytes: 0,
+            published: None,
             announce: &|_| {},
             shows_the_pause: &|| false,
             is_interrupted: &|| false,
@@ -123,6 +130,13 @@ impl Environment for Servers<'_> {
 impl Process for Servers<'_> {
     async fn sleep(&self, ms: u64) {
         tokio::time::sleep(Duration::from_millis(ms)).await;
+    }
+
+    async fn wait_for_the_publication(&self) {
+        match &self.published {
+            Some(published) => _ = tokio::time::timeout(PUBLICATION_WAIT, published.lock().await.changed()).await,
+            None => tokio::time::sleep(PUBLICATION_POLL).await,
+        }
     }
 
     fn announce(&self, view: &View) {

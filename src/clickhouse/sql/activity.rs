@@ -13,12 +13,6 @@ const BEFORE_COLUMNS: &str = r#"^(?:`(?:[^`\\]|\\.)*`|"(?:[^"\\]|\\.)*"|[^`"(])*
 /// How long a finished insert counts as a writer of a table that has materialized views.
 const QUIET_SECONDS: u32 = 10;
 
-/// The values of [`DDL_SETTINGS`]. `system.settings` would list all the others first.
-pub(in crate::clickhouse) fn permissions() -> Inner {
-    let values = DDL_SETTINGS.map(|(name, _)| format!("toString(toUInt64(getSetting({})))", literal(name)));
-    Inner(format!("SELECT {}", values.join(", ")))
-}
-
 /// A query's text. The server's own lexer removes comments and literals, so row values stay on the server. A leading WITH may be
 /// of any length, and is skipped.
 pub(super) const HEAD: &str = r"replaceRegexpOne(toValidUTF8(normalizeQueryKeepNames(query)), '(?is)^\\s*WITH\\b.*?\\bINSERT\\s+INTO', 'INSERT INTO')";
@@ -28,11 +22,15 @@ pub(super) fn called() -> String {
     format!("extract(toValidUTF8(query), {})", literal(&format!(r"(?i)\bFUNCTION\s+{REMOTE_CALL}")))
 }
 
-pub(in crate::clickhouse) fn queries() -> Inner {
+/// One row, with the values of [`DDL_SETTINGS`] and the running queries that may write. `system.settings` would list all the other
+/// settings first.
+pub(in crate::clickhouse) fn permissions_and_queries() -> Inner {
+    let values = DDL_SETTINGS.map(|(name, _)| format!("toString(toUInt64(getSetting({})))", literal(name)));
     Inner(format!(
-        "SELECT toValidUTF8(query_id), toValidUTF8(user), toValidUTF8(current_database), \
-         toValidUTF8(substring({HEAD}, 1, 2048)) AS head, {} AS called \
+        "SELECT [{}], groupArray((toValidUTF8(query_id), toValidUTF8(user), toValidUTF8(current_database), \
+         toValidUTF8(substring({HEAD}, 1, 2048)), {})) \
          FROM system.processes WHERE query_kind IN ('Insert', 'AsyncInsertFlush', 'Create', 'Alter', 'Update', 'Delete')",
+        values.join(", "),
         called(),
     ))
 }

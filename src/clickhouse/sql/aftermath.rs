@@ -4,11 +4,10 @@ use super::{Inner, OWN_DATABASES, SERVER, Sql, literal, table};
 use publication_protocol::sql::marks::Mark;
 use publication_protocol::sql::parse::TableName;
 
-/// The dictionaries that hold rows, or are getting them. The others read their source when they are first used.
+/// One row, with the dictionaries that hold rows or are getting them. The others read their source when they are first used.
 pub(in crate::clickhouse) fn loaded_dictionaries() -> Inner {
-    Inner(format!(
-        "SELECT {SERVER}, database, name, toString(uuid) AS id, source FROM system.dictionaries WHERE status != 'NOT_LOADED'"
-    ))
+    let row = "(database, name, toString(uuid), source)";
+    Inner(format!("SELECT groupArray({row}) FROM system.dictionaries WHERE status != 'NOT_LOADED'"))
 }
 
 /// Everything that can show the rows of another table.

@@ -2,6 +2,10 @@
 
 use super::{Inner, literal, literals};
 
+/// The highest block number or mutation version of a part.
+const BLOCK: &str = "greatest(max_block_number, toInt64(data_version))";
+const MODIFIED: &str = "toInt64(modification_time)";
+
 /// The tables, their Keeper paths, their partitions, and their nodes in Keeper. Joins would cost the server more than these reads.
 ///
 /// Inactive parts count as writes, because they are older than what they were merged into. An entry of the replication log stands for
@@ -20,17 +24,17 @@ pub(in crate::clickhouse) fn reads(database: &str, tables: &[&str]) -> [Inner; 4
         format!("SELECT name, toString(uuid), toInt64(metadata_modification_time) FROM system.tables WHERE {names}"),
         format!("SELECT table, zookeeper_path, zookeeper_name, replica_name FROM system.replicas WHERE {own}"),
         format!(
-            "SELECT table, partition_id, max(number), argMax(at, (number, -at)), minIfOrNull(at, active) FROM (SELECT table, \
-             partition_id, active, greatest(max_block_number, toInt64(data_version)) AS number, toInt64(modification_time) AS at \
-             FROM system.parts WHERE {own}) GROUP BY table, partition_id"
+            "SELECT table, partition_id, max({BLOCK}), argMax({MODIFIED}, ({BLOCK}, -{MODIFIED})), minIfOrNull({MODIFIED}, active) \
+             FROM system.parts WHERE {own} GROUP BY table, partition_id"
         ),
+        // A server refuses an empty list of paths, so the root is always in it.
         format!(
-            "SELECT path, child, toInt64(max(ctime)), max(czxid), max(pzxid), maxMap(map(writer, ahead)) \
-             FROM (SELECT path, ctime, czxid, pzxid, if(endsWith(path, '/log'), extract(value, {writer}), '') AS writer, \
-             toInt64(ctime) - toInt64(toDateTimeOrZero(extract(value, {written}), serverTimezone())) AS ahead, \
-             if(endsWith(path, '/log') AND startsWith(name, 'log-'), extract(value, {adds_parts}), name) AS child \
-             FROM system.zookeeper WHERE path IN (SELECT concat(zookeeper_path, arrayJoin(['', '/block_numbers', '/log'])) \
-             FROM system.replicas WHERE {own} AND zookeeper_name = 'default' UNION ALL SELECT '/')) GROUP BY path, child"
+            "SELECT path, if(endsWith(path, '/log') AND startsWith(name, 'log-'), extract(value, {adds_parts}), name) AS child, \
+             toInt64(max(ctime)), max(czxid), max(pzxid), maxMap(map(if(endsWith(path, '/log'), extract(value, {writer}), ''), \
+             toInt64(ctime) - toInt64(toDateTimeOrZero(extract(value, {written}), serverTimezone())))) \
+             FROM system.zookeeper WHERE path IN (SELECT arrayJoin(arrayPushBack(groupArrayArray(\
+             [zookeeper_path, zookeeper_path || '/block_numbers', zookeeper_path || '/log']), '/')) \
+             FROM system.replicas WHERE {own} AND zookeeper_name = 'default') GROUP BY path, child"
         ),
     ]
     .map(Inner)

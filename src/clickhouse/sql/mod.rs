@@ -231,13 +231,45 @@ impl Inner {
 
 /// Several reads as one UNION ALL, which the server runs in any order. Their rows differ in type, so each is a JSON array.
 pub(super) fn stacked(reads: &[Inner]) -> Sql {
-    let branches = reads.iter().map(Inner::split).enumerate().map(|(at, (columns, rest))| {
+    let mut branches: Vec<Branch<'_>> = Vec::new();
+    for (at, (columns, rest)) in reads.iter().map(Inner::split).enumerate() {
+        let row = format!("toJSONString(tuple({columns}))");
+        match branches.iter_mut().find(|it| it.rest == rest && it.can_be_shared()) {
+            Some(branch) => branch.reads.push((at, row)),
+            None => branches.push(Branch { rest, reads: vec![(at, row)] }),
+        }
+    }
+    Sql(Vec::from_iter(branches.iter().map(Branch::text)).join(" UNION ALL "))
+}
+
+/// One SELECT of a stack. Reads that want the same rows of a system table share one, because a server pays for each.
+struct Branch<'a> {
+    /// The text from FROM on.
+    rest: &'a str,
+    /// The position of each read, and the expression for its rows.
+    reads: Vec<(usize, String)>,
+}
+
+impl Branch<'_> {
+    fn can_be_shared(&self) -> bool {
+        let mut sources = [" FROM system.tables WHERE ", " FROM system.replicas WHERE "].into_iter();
+        sources.any(|it| self.rest.starts_with(it)) && !self.rest.contains(" BY ") && !self.rest.contains(" LIMIT ")
+    }
+
+    fn text(&self) -> String {
+        let (of_read, row) = match self.reads.as_slice() {
+            [(at, row)] => (at.to_string(), row.clone()),
+            reads => {
+                let positions = Vec::from_iter(reads.iter().map(|(at, _)| at.to_string())).join(", ");
+                let rows = Vec::from_iter(reads.iter().map(|(_, row)| row.as_str())).join(", ");
+                (format!("arrayJoin([{positions}])"), format!("[{rows}][indexOf([{positions}], of_read)]"))
+            }
+        };
         format!(
-            "(SELECT {SERVER}, version() AS version, toUInt8({at}) AS of_read, \
-             toJSONString(tuple({columns})) AS as_json{rest})"
+            "(SELECT {SERVER}, version() AS version, toUInt8({of_read}) AS of_read, {row} AS as_json{})",
+            self.rest
         )
-    });
-    Sql(branches.collect::<Vec<_>>().join(" UNION ALL "))
+    }
 }
 
 /// [`stacked`] with the rows of each read as the lines of one row, and with a last row that is always there.

@@ -164,9 +164,9 @@ fn preflight_reads() {
 fn merged_reads() {
     let names = ["it's FROM", "a`b"];
     let reads = [
-        stacked(&[identity(), replication_and_health("my-db", &names)]),
+        stacked(&[identity(), replication_and_health("my-db", &names), replica_sets("my-db", &names)]),
         stacked(&[uses_and_definitions("my-db", &names), policies_and_filters("my-db", &names), all_paths()]),
-        stacked(&[activity::permissions(), activity::queries(), activity::queued(), activity::forwarders()]),
+        stacked(&[activity::permissions_and_queries(), activity::queued(), activity::forwarders()]),
         stacked(&[activity::holding(), activity::triggers(), activity::just_written()]),
         queue_paths(),
         queue_listing("/ddl"),

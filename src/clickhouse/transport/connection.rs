@@ -1,5 +1,6 @@
 //! One pass's connection to a cluster: endpoints, credentials, TLS, deadlines, and which server each endpoint reached.
 
+use super::batch::Batches;
 use super::tls::{TlsError, TlsMaterial, client_config};
 use super::wire::Gate;
 use super::{Endpoint, Headers, OneShot, Timeouts, Transport};
@@ -71,6 +72,7 @@ pub struct Connection {
     control_database: String,
     servers: Mutex<BTreeMap<String, ServerUuid>>,
     internal_replication_off: bool,
+    pub(in crate::clickhouse) batches: Batches,
 }
 
 impl fmt::Debug for Connection {
@@ -113,6 +115,7 @@ impl Connection {
             control_database,
             servers: Mutex::new(known_servers),
             internal_replication_off: false,
+            batches: Batches::default(),
         })
     }
 

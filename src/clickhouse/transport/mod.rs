@@ -6,6 +6,7 @@
 //! on the wire, and an exception inside of a successful answer is looked for here.
 
 pub(super) mod ask;
+pub(super) mod batch;
 pub(super) mod connection;
 pub mod error;
 #[cfg(test)]

@@ -21,6 +21,7 @@ use publication_protocol::driver::{Conclusion, End, Held, Report, Tracker};
 use publication_protocol::record::rebuild::rebuild_key;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::Finding;
+use publication_protocol::types::phase::Phase;
 use std::sync::Arc;
 
 /// Runs one pass of the driver, and keeps what it leaves to the next one.
@@ -152,7 +153,13 @@ async fn run_driver(
         owners: &owners(input, ctx, operation),
         environment: &System,
     };
-    let conclusion = reconcile(request, tracker, &ports, || hold(input, ctx), log::phase).await;
+    let written = |phase: Phase| {
+        log::phase(phase);
+        if input.object.additions().rebuild.is_some() && !phase.is_cleanup() {
+            ctx.shared.wake.switching.send_replace(());
+        }
+    };
+    let conclusion = reconcile(request, tracker, &ports, || hold(input, ctx), written).await;
 
     metrics.scanned(ddl.scans());
     control.judge(|writes| {

@@ -195,6 +195,7 @@ async fn run(
     };
     let shows_the_pause = || reporter.shows_the_pause();
     let mut servers = Servers::new(Arc::new(connect(&shared.client, &cluster).await?.reusing_connections()));
+    servers.published = Some(shared.wake.switching.subscribe().into());
     servers.announce = &announce;
     servers.shows_the_pause = &shows_the_pause;
     servers.is_interrupted = &is_interrupted;

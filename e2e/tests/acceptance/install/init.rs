@@ -57,7 +57,9 @@ async fn reads_and_refuses(s: &mut Stage) -> Result<()> {
     expect("control database", &spec["controlDatabase"], &json!(CONTROL_DATABASE))?;
     contains(&spec["access"].to_string(), &format!(r#"{{"name":"{}"}}"#, s.database))?;
     expect("the control table proves the setting", &manifest.contains("keeper_map_path_prefix"), &false)?;
-    expect("targetWrites", &spec["targetWrites"], &json!("Refuse"))?;
+    let mut budgeted = json!({ "spec": spec });
+    publication_e2e::manifests::as_after_init(&mut budgeted);
+    expect("the checks that the budgets of queries include", &budgeted["spec"], &spec)?;
     let all =
         ["--sql", "--partitions", "--dbt", "--sql-requests", "asked", "--database", "shop", "-n", "shop"];
     let (sql, _) = init(login, &[&main[..], &all, &["--rebuilds"]].concat(), 0).await?;

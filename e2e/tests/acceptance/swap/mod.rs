@@ -2,6 +2,7 @@
 
 mod answers;
 pub mod basics;
+mod budgets;
 mod drift;
 mod faults;
 mod late;
@@ -17,6 +18,7 @@ use crate::case::Case;
 pub const AREA: &[&[Case]] = &[
     answers::CASES,
     basics::CASES,
+    budgets::CASES,
     drift::CASES,
     faults::CASES,
     late::CASES,

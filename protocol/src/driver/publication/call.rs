@@ -8,7 +8,7 @@ use crate::authority::local::{LocalOutcome, LocalPermit, SyncAsk};
 use crate::authority::read::AuthorityRead;
 use crate::authority::refusal::Refusal;
 use crate::authority::{DispatchPermit, Mutation, MutationAnswer, Now};
-use crate::driver::examination::{Answer, Read};
+use crate::driver::examination::{Answer, Beside, Read};
 use crate::driver::placement;
 use crate::driver::ports::{Order, SendOutcome};
 use crate::observation::backlog::Backlog;
@@ -25,10 +25,10 @@ use crate::types::identity::{CorrelationToken, Random, RootId, ServerUuid};
 pub(crate) enum PortCall {
     /// Reads the Keeper record with this key on every replica.
     ReadRecord(String),
-    /// Reads tables on every replica, and on request first the writes that are running (N-2).
+    /// Reads tables on every replica.
     Members {
         ask: MembersAsk,
-        with_activity: bool,
+        beside: Beside,
     },
     /// Reads only as much of the tables as shows what a statement has done. The answer is `Members`.
     States(MembersAsk),
@@ -65,7 +65,7 @@ pub(crate) enum PortCall {
 
 impl PortCall {
     pub(crate) fn members(ask: MembersAsk) -> Self {
-        Self::Members { ask, with_activity: false }
+        Self::Members { ask, beside: Beside::default() }
     }
 }
 
@@ -78,6 +78,8 @@ pub(crate) enum PortAnswer {
     Members {
         members: MembersAnswer,
         activity: Option<ActivityAnswer>,
+        /// The answers that later steps would otherwise ask for.
+        further: Vec<Answer>,
     },
     Database(DatabaseAnswer),
     Partitions(PartitionAnswer),

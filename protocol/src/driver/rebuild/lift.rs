@@ -4,7 +4,7 @@ use super::audit::audit;
 use super::compare::Comparer;
 use super::creation;
 use super::drain::writes;
-use super::fate::{Fate, fence, read_fate};
+use super::fate::{Fate, fence};
 use super::opening::Opening;
 use super::port::{Background, RebuildPorts, Statement, Writes};
 use super::restoring::Restoring;
@@ -23,8 +23,6 @@ use crate::types::rule::Rule;
 /// One pass watches a switch for this long.
 const WATCH_MS: u64 = 3_000;
 const LATE_POLL_MS: u64 = 250;
-const RETIRING_POLL_MS: u64 = 100;
-const RETIRING_POLLS: u32 = 5;
 const SWITCHING: &str = "waiting for the publication to switch every replica";
 const PAUSES_KEPT: usize = 16;
 /// The status has room for few warnings.
@@ -75,7 +73,7 @@ impl<P: RebuildPorts> Lifting<'_, '_, P> {
                 Progress::Retiring if self.run.now_ms() > until_ms => {
                     return Err(waits(Rule::Y6, SWITCHING).into());
                 }
-                Progress::Retiring => self.wait_until_retired().await?,
+                Progress::Retiring => self.run.port.wait_for_the_publication().await,
                 Progress::Waits(_) => self.run.port.sleep(POLL_MS).await,
             }
         }
@@ -85,17 +83,6 @@ impl<P: RebuildPorts> Lifting<'_, '_, P> {
         self.warn_of_copied_pauses().await?;
         self.run.record.finish_lifting();
         self.run.save().await
-    }
-
-    /// Reads only the publication's record for a moment. The tables are then read again in any case, for a late ALTER.
-    async fn wait_until_retired(&self) -> Step<()> {
-        for _ in 0..RETIRING_POLLS {
-            self.run.port.sleep(RETIRING_POLL_MS).await;
-            if read_fate(self.run).await?.0 != Fate::Dispatched {
-                break;
-            }
-        }
-        Ok(())
     }
 
     async fn stop_copies(&self) -> Step<()> {

@@ -26,8 +26,6 @@ use crate::types::rule::Rule;
 
 /// How long the status may take to show the pause.
 const SHOWN_WITHIN_MS: u64 = 5_000;
-/// An EXCHANGE takes about this long, so more frequent reads of the record would hardly shorten the pause.
-const DISPATCH_POLL_MS: u64 = 80;
 /// The publication usually dispatches sooner, and further reads would only delay it.
 const RECHECK_MS: u64 = 2_000;
 
@@ -131,6 +129,7 @@ impl<P: RebuildPorts> Switch<'_, '_, P> {
         let (port, both) = (self.run.port, SnapshotRequest::of(&self.run.record.names));
         let (mut checked_ms, mut still_sealed) = (self.run.now_ms(), Ok(()));
         loop {
+            port.wait_for_the_publication().await;
             let asked_ms = port.now().wall_ms;
             if read_fate(self.run).await?.0 != Fate::Unchanged {
                 return Ok(());
@@ -138,7 +137,6 @@ impl<P: RebuildPorts> Switch<'_, '_, P> {
             // The EXCHANGE changes the tables too, so this counts only after the read above.
             still_sealed.clone()?;
             self.note_unswitched(asked_ms);
-            port.sleep(DISPATCH_POLL_MS).await;
             if self.run.now_ms() > checked_ms + RECHECK_MS {
                 still_sealed = unchanged(&self.run.record, &port.snapshot(&both).await);
                 checked_ms = self.run.now_ms();

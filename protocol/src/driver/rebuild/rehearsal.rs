@@ -1,7 +1,6 @@
 //! Times the steps of a pause while inserts still run. What would be slow or fail in the pause does so here instead (Y-4).
 
 use super::compare::Comparer;
-use super::copier::Copier;
 use super::copy::CopyState;
 use super::drain::drain;
 use super::pair::{Pair, sync_all};
@@ -11,7 +10,7 @@ use super::stop::{Step, waits, within};
 use super::survey::Survey;
 use crate::admission::preflight::PreflightAsk;
 use crate::admission::unhealthy;
-use crate::driver::examination::admission_ask;
+use crate::driver::examination::{Beside, admission_ask};
 use crate::driver::ports::Catalog;
 use crate::observation::members::MembersAnswer;
 use crate::observation::unread::read_failures;
@@ -77,10 +76,13 @@ pub(super) async fn time_the_seal(
     sync_all(run.port, &run.record, &Pair::all(&run.record.names, &survey.snapshot)?).await?;
     let snapshot = comparer.before_the_pause(run, &survey.method, copy).await?;
     let (port, names) = (run.port, &run.record.names);
-    let (everywhere, copiers) = (Pair::all(names, &snapshot)?, Copier::all(&run.record, &snapshot)?);
-    let paths = copiers[0].tables.map(|table| table.keeper_path.clone());
-    port.catalog().preflight(&PreflightAsk::of(names, paths.new.unwrap_or_default(), paths.old)).await;
-    check_replicas(&run.record, &everywhere, &port.catalog().members(&admission_ask(names)).await)?;
+    let (ask, preflight) = (admission_ask(names), Some(PreflightAsk::of(names, String::new(), None)));
+    let beside = Beside { preflight, stored_rows: true, ..Beside::default() };
+    let members = match port.catalog().first_reads(&ask, &beside).await {
+        Some(found) => found.members,
+        None => port.catalog().members(&ask).await,
+    };
+    check_replicas(&run.record, &Pair::all(names, &snapshot)?, &members)?;
     Ok(port.now().boot_ms - begun_ms)
 }
 

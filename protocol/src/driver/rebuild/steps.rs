@@ -66,6 +66,7 @@ impl Steps {
         self.due_ms = is_due.then(|| self.due_ms.unwrap_or(run.now_ms()));
         wait_for_admission(run)?;
         let method = self.method(run).await?;
+        self.copy.room.surveyed = self.surveyor.disks.take();
         wait_while_suspended(run)?;
         follow_kept_partitions(run, &method).await?;
         follow_accepted_risks(run, &method)?;

@@ -47,3 +47,10 @@ pub(super) fn disk_bytes(servers: &BTreeMap<ServerUuid, Storage>, pairs: &[Pair<
         new: of(Pair::first_of_candidates(pairs), Storage::candidate_bytes),
     }
 }
+
+/// The disks of every server, and when they were read by the monotonic clock.
+#[derive(Debug, Clone)]
+pub(super) struct Disks {
+    pub(super) servers: BTreeMap<ServerUuid, Storage>,
+    pub(super) read_ms: u64,
+}

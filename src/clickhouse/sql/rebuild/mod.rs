@@ -47,9 +47,9 @@ fn mutation_number() -> String {
 }
 
 /// Which of the reads of a [`snapshot`] lists the parts.
-pub(in crate::clickhouse) const READ_OF_PARTS: u8 = 5;
+pub(in crate::clickhouse) const READ_OF_PARTS: u8 = 4;
 
-/// The clock, the tables, their databases' engines, their Keeper paths and the running statements. With `parts_of`, also parts and
+/// The clock with the running statements, the tables, their databases' engines and their Keeper paths. With `parts_of`, also parts and
 /// mutations, and on request the parts that a user has detached.
 pub(in crate::clickhouse) fn snapshot(ask: &SnapshotRequest) -> Vec<Inner> {
     let (database, target) = (literal(&ask.target.database), &ask.target.table);
@@ -59,9 +59,9 @@ pub(in crate::clickhouse) fn snapshot(ask: &SnapshotRequest) -> Vec<Inner> {
     let or_sources =
         if ask.sources.is_empty() { String::new() } else { format!(" OR {}", among("table", &ask.sources)) };
     let mut reads = vec![
-        "SELECT toUInt64(toUnixTimestamp64Milli(now64()))".to_owned(),
         format!(
-            "SELECT initial_query_id, if(query_kind = 'Select' AND is_initial_query AND position(query, {}) > 0, {ROWS_READ}, written_rows) \
+            "SELECT toUInt64(toUnixTimestamp64Milli(now64())), groupArray((initial_query_id, \
+             if(query_kind = 'Select' AND is_initial_query AND position(query, {}) > 0, {ROWS_READ}, written_rows))) \
              FROM system.processes WHERE startsWith(initial_query_id, '{QUERY_PREFIX}')",
             literal(&table(&ask.target))
         ),

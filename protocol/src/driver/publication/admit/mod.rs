@@ -11,13 +11,15 @@ pub(super) mod upkeep;
 
 use super::{BACKOFF_DOUBLINGS_MAX, End, Held, Pass, PortAnswer, PortCall, Requeue, Stage, Then, Tick};
 use crate::admission::checks::Audit;
-use crate::driver::examination::{Answer, Examination, Examined, Facts, Purpose, Read, Topic, admission};
+use crate::admission::preflight::PreflightAsk;
+use crate::driver::examination::{Answer, Beside, Examination, Examined, Facts, Purpose, Read, Topic, admission};
 use crate::driver::publication::in_set::guest;
 use crate::driver::publication::observe::torn_reads::Confirming;
 use crate::record::FullSlot;
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
+use crate::types::limits::STALLED_REOBSERVE_MS;
 use crate::types::rule::Rule;
 use first_look::FirstLook;
 
@@ -68,7 +70,12 @@ impl Admitting {
             if pass.set.is_guest() {
                 return guest::admit(pass, self.slot);
             }
-            return Stage::Admitting(self).asks(call_for(pass, read));
+            return Stage::Admitting(self).asks(call_for(read, beside_the_tables(pass, purpose)));
+        }
+        if self.facts.are_unordered && matches!(found.against.last(), Some((Topic::Tables, _))) {
+            // Only reads in their order tell a wrong count from a replica that was still fetching (B-8).
+            pass.retries.reads_in_order = true;
+            return Self { facts: Box::default(), ..self }.judge(pass, tick);
         }
         let objection = found.against.pop();
         if let Some((Topic::History, findings)) = objection {
@@ -92,7 +99,9 @@ impl Admitting {
             (Topic::Checks, _) if found.audit.is_some() => wait_for_checks(pass, &found, findings, tick),
             (Topic::Rebuild, _) if findings.iter().all(|it| it.severity == Severity::Wait) => {
                 pass.memory.trouble_since = None;
-                let pause = pass.memory.backoff(BACKOFF_DOUBLINGS_MAX, &tick.random).max(REBUILD_POLL_MS_MIN);
+                // The end of the copy starts a pass, and nothing that admission could find before it would shorten the copy.
+                let least = if pass.terms.is_copying() { STALLED_REOBSERVE_MS } else { REBUILD_POLL_MS_MIN };
+                let pause = pass.memory.backoff(BACKOFF_DOUBLINGS_MAX, &tick.random).max(least);
                 Then::end(End::Waiting, findings, Requeue::AfterMs(pause))
             }
             _ => Then::Trouble(findings),
@@ -118,11 +127,25 @@ pub(super) fn examination<'a>(
     }
 }
 
+/// Most publications pass, so what the later steps need is read at once. The last check then reads the tables in order (D-1).
+fn beside_the_tables(pass: &Pass, purpose: Purpose) -> Beside {
+    let Pass { intent, terms, retries, .. } = pass;
+    // A rebuild deals with the writers itself (Y-6).
+    let is_rebuild = terms.rebuild.is_some();
+    let is_plain = terms.retention.restores.is_none() && !terms.partitions.apply();
+    let at_once = is_plain && purpose == Purpose::Publish && !retries.reads_in_order;
+    Beside {
+        activity: !is_rebuild,
+        creations: at_once && (terms.refuses_stale || (terms.refuses_writes && !terms.is_filling())),
+        preflight: at_once.then(|| PreflightAsk::of(&intent.names, String::new(), None)),
+        stored_rows: is_rebuild,
+    }
+}
+
 /// The call for a read of admission or of the last check.
-pub(super) fn call_for(pass: &Pass, read: Read) -> PortCall {
+pub(super) fn call_for(read: Read, beside: Beside) -> PortCall {
     match read {
-        // A rebuild deals with the writers itself (Y-6).
-        Read::Members(ask) => PortCall::Members { ask, with_activity: pass.terms.rebuild.is_none() },
+        Read::Members(ask) => PortCall::Members { ask, beside },
         Read::Database(ask) => PortCall::Database(ask),
         other => PortCall::Examine(other),
     }
@@ -131,8 +154,10 @@ pub(super) fn call_for(pass: &Pass, read: Read) -> PortCall {
 /// False if no examination can have asked for this reply.
 pub(super) fn add_reply(pass: &Pass, facts: &mut Facts, reply: PortAnswer) -> bool {
     let mut answer = match (reply, &facts.members) {
-        (PortAnswer::Members { members, activity }, None) => {
+        (PortAnswer::Members { members, activity, further }, None) => {
             facts.activity = activity;
+            further.into_iter().for_each(|answer| facts.add(answer));
+            facts.are_unordered = facts.preflight.is_some();
             Answer::Members(members)
         }
         (PortAnswer::Database(database), _) => Answer::Database(database),

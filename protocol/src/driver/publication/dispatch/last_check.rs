@@ -1,8 +1,9 @@
 //! Runs [`last_check`] for the driver, reads the record once more, and writes the dispatch (D-1).
 
+use crate::admission::writes::Protected;
 use crate::authority::control_table::bound_to;
 use crate::authority::read::AuthorityRead;
-use crate::driver::examination::{Facts, Objection, last_check};
+use crate::driver::examination::{Beside, Facts, Objection, last_check};
 use crate::driver::publication::admit::{absence, add_reply, call_for, examination};
 use crate::driver::publication::{After, Pass, PortAnswer, Stage, Then, Tick};
 use crate::record::FullSlot;
@@ -34,7 +35,7 @@ impl LastCheck {
     }
 
     /// Asks for the next read, or acts on the result.
-    pub(super) fn judge(pass: &mut Pass, slot: FullSlot, facts: Box<Facts>) -> Then {
+    pub(super) fn judge(pass: &mut Pass, slot: FullSlot, mut facts: Box<Facts>) -> Then {
         let (examination, mut writers) = (examination(pass, Some(&slot), &facts), Vec::new());
         let seen = slot.record.without_absent();
         let record = seen.as_ref().unwrap_or(&slot.record);
@@ -43,7 +44,14 @@ impl LastCheck {
         match result {
             Ok(()) => Then::ReadRecord(Stage::LastCheck(Self::Record { slot })),
             Err(Objection::Needs(read)) => {
-                Stage::LastCheck(Self::Tables { slot, facts }).asks(call_for(pass, read))
+                // The last writes must be the last thing that is read.
+                facts.creations = None;
+                let beside = Beside {
+                    activity: pass.terms.rebuild.is_none(),
+                    creations: Protected::by(&pass.terms, &slot.record.generations()).is_some(),
+                    ..Beside::default()
+                };
+                Stage::LastCheck(Self::Tables { slot, facts }).asks(call_for(read, beside))
             }
             Err(Objection::Unreadable(finding)) => finding.into(),
             Err(Objection::Changed(finding)) => Then::Release(slot, Some(finding)),

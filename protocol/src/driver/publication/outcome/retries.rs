@@ -19,6 +19,8 @@ pub struct Retries {
     pub(crate) refused: Option<(Refusal, Finding)>,
     /// P-5: the version of the candidate and its sharding key whose rows were all on the right shard.
     pub(crate) distribution_proved: Option<Digest>,
+    /// Admission has refused the tables, so it no longer reads everything at once.
+    pub(crate) reads_in_order: bool,
     /// V-4: how far the reclaim of the candidate's surplus copies has got.
     pub(crate) placing: crate::driver::placement::Remembered,
     /// N-6: statements refused in a row.

@@ -7,7 +7,7 @@ use crate::admission::new_table;
 use crate::admission::new_table::Place;
 use crate::admission::revalidation::Revalidation;
 use crate::authority::Write;
-use crate::driver::examination::writers;
+use crate::driver::examination::{Beside, writers};
 use crate::driver::publication::{Pass, PortAnswer, PortCall, Stage, Then, Tick};
 use crate::observation::members::MembersAnswer;
 use crate::record::FullSlot;
@@ -40,7 +40,7 @@ impl NewTableCheck {
 
     pub(crate) fn resume(mut self, pass: &mut Pass, reply: PortAnswer, tick: &Tick) -> Then {
         match (self.place(), reply) {
-            (Some(place), PortAnswer::Members { members, activity }) if self.reads < self.places.len() => {
+            (Some(place), PortAnswer::Members { members, activity, .. }) if self.reads < self.places.len() => {
                 self.activity = activity.or(self.activity);
                 place.collect(&self.slot.record.payload.names, &members, &mut self.members);
             }
@@ -69,7 +69,8 @@ impl NewTableCheck {
         let call = match self.place() {
             // The writers are read before the first row count (N-2).
             Some(place) if self.reads < self.places.len() => {
-                PortCall::Members { ask: place.ask(&record.payload.names), with_activity: self.reads == 0 }
+                let beside = Beside { activity: self.reads == 0, ..Beside::default() };
+                PortCall::Members { ask: place.ask(&record.payload.names), beside }
             }
             Some(place) => PortCall::Contents(place.content_ask(&record.payload.names, checks)),
             None => {

@@ -218,7 +218,7 @@ impl CopyState {
         method: &Method,
         snapshot: &TableSnapshot,
     ) -> Step<bool> {
-        if self.mover.has_moved_all {
+        if self.mover.has_moved_all || self.room.servers.values().all(|it| it.volumes.len() < 2) {
             return Ok(false);
         }
         let pairs = Pair::all(&run.record.names, snapshot)?;

@@ -4,7 +4,7 @@
 use crate::driver::rebuild::pair::{Pair, sync};
 use crate::driver::rebuild::port::Statements;
 use crate::driver::rebuild::run::Run;
-use crate::driver::rebuild::tiers::disk_bytes;
+use crate::driver::rebuild::tiers::{Disks, disk_bytes};
 use crate::rebuild::chunks::chunk::scaled;
 use crate::rebuild::space::crowding;
 use crate::rebuild::space::storage::{MEASURED_BYTES_MIN, Storage, Volume, with_margin};
@@ -23,6 +23,8 @@ const CHUNK_BYTES_MIN: u64 = 1 << 20;
 #[derive(Debug, Clone, Default)]
 pub(in crate::driver::rebuild) struct Room {
     pub(super) servers: BTreeMap<ServerUuid, Storage>,
+    /// What the last survey has read. It stands for the first read, if it is recent.
+    pub(in crate::driver::rebuild) surveyed: Option<Disks>,
     /// When the disk figures in `servers` were read, by the monotonic clock. `None` if they have to be read again.
     read_ms: Option<u64>,
     /// The most bytes that the copy can have written to one server since the disks were last read.
@@ -49,8 +51,12 @@ impl Room {
         if self.taken > 0 {
             sync(run.port, pairs.iter().map(Pair::candidate).collect()).await?;
         }
-        self.servers = run.port.storage(&run.record.names).await?;
-        (self.read_ms, self.taken) = (Some(run.now_ms()), 0);
+        let is_first = self.servers.is_empty();
+        let disks = match self.surveyed.take().filter(|it| is_first && run.now_ms() < it.read_ms + VALID_MS) {
+            Some(surveyed) => surveyed,
+            None => Disks { servers: run.port.storage(&run.record.names).await?, read_ms: run.now_ms() },
+        };
+        (self.servers, self.read_ms, self.taken) = (disks.servers, Some(disks.read_ms), 0);
         let on_disk = disk_bytes(&self.servers, pairs);
         let copied = run.view.bytes.saturating_sub(run.view.bytes_left);
         self.per_mille = if copied >= MEASURED_BYTES_MIN && !run.record.is_filtered {

@@ -47,6 +47,8 @@ impl<P: ReadPorts + Statements> RebuildPorts for P {}
 /// The operator's process around the rebuild.
 pub trait Process: Environment + Sync {
     fn sleep(&self, ms: u64) -> impl Future<Output = ()> + Send;
+    /// Sleeps until the publication has written its record, or for about a second.
+    fn wait_for_the_publication(&self) -> impl Future<Output = ()> + Send;
     /// The rebuild has made progress, or its record has changed.
     fn announce(&self, view: &View);
     /// Whether people can see the announced pause yet.

@@ -20,7 +20,7 @@ use super::port::{Background, Description, ReadPorts, Rows, Tables};
 use super::query_log::SurveyedLogs;
 use super::reader::Reader;
 use super::request::Request;
-use super::tiers::disk_bytes;
+use super::tiers::{Disks, disk_bytes};
 use super::view::View;
 use crate::admission::activity::Inlets;
 use crate::driver::ports::Catalog;
@@ -45,7 +45,7 @@ use crate::types::finding::{Finding, Severity};
 use crate::types::identity::ServerUuid;
 use crate::types::rule::Rule;
 use expiry::KeptRows;
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 use outlook::Sample;
 use scene::Scene;
 use std::collections::{BTreeMap, BTreeSet};
@@ -70,6 +70,8 @@ pub(super) struct Surveyor {
     sample: Option<Sample>,
     copies: CopyChecks,
     last: Option<Surveyed>,
+    /// The copy takes these, and need not read them again.
+    pub(super) disks: Option<Disks>,
 }
 
 #[derive(Debug, Clone)]
@@ -167,7 +169,8 @@ pub(super) async fn survey(
     surveyor: &mut Surveyor,
     view: &mut View,
 ) -> Result<Survey, Finding> {
-    let Surveyor { logs, kept_rows, sample, copies, .. } = surveyor;
+    let Surveyor { logs, kept_rows, sample, copies, disks, .. } = surveyor;
+    let begun_ms = port.now().boot_ms;
     let has_begun = view.record.as_ref().is_some_and(Rebuild::has_begun);
     // A backfill reports all that refuses it in one message.
     let mut refusals = Vec::new();
@@ -181,7 +184,8 @@ pub(super) async fn survey(
     view.bytes = size.bytes;
 
     let lookups = variants::lookups(&scene).await?;
-    let mut described = describe(&scene, &lookups).await?;
+    let (described, storage) = join(describe(&scene, &lookups), port.storage(&request.names)).await;
+    let mut described = described?;
     let method = Method::of(first.tables, &described.structures, request.terms());
     let mapping = method.as_ref().ok().map(|it| &it.mapping);
     let writers = Writers::read(&scene, logs, &described.profiles, mapping).await?;
@@ -193,7 +197,8 @@ pub(super) async fn survey(
         refusals.extend(definition::check_ttl(request, &method.mapping).err());
     }
     let of_distributed = or_refusal(definition::check_distributed(&scene), &mut refusals);
-    let mut storage = port.storage(&request.names).await?;
+    let mut storage = storage?;
+    *disks = Some(Disks { servers: storage.clone(), read_ms: begun_ms });
     view.disk_bytes = Some(disk_bytes(&storage, &pairs));
     let too_large_to_drop = storage.values().find_map(Storage::drop_warning);
     let found =

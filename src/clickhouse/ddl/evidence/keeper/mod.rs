@@ -46,6 +46,8 @@ pub struct KeeperQueue {
     known: Mutex<Known>,
     /// Held during a listing: publications that need one at the same time share it.
     listing: tokio::sync::Mutex<()>,
+    /// Each statement that waits for its answer holds a clone.
+    sending: Arc<()>,
 }
 
 #[derive(Default)]
@@ -126,9 +128,10 @@ impl KeeperQueue {
         Ok(rows)
     }
 
-    /// Notes that a statement is about to be sent.
-    pub(in crate::clickhouse) fn expect_entry(&self) {
+    /// Notes that a statement is about to be sent. The caller keeps the result until the answer has come.
+    pub(in crate::clickhouse) fn expect_entry(&self) -> Arc<()> {
         self.known().unread += 1;
+        Arc::clone(&self.sending)
     }
 
     async fn read(&self, at: &At<'_>, path: &str, tokens: &[CorrelationToken]) -> Result<Found, ReadFailure> {
@@ -145,7 +148,7 @@ impl KeeperQueue {
         let unread = std::mem::take(&mut self.known().unread);
         let outdated = self.known().index.clone();
         // After a statement, the index is as new as the read before it. N-7 has had no such read.
-        let is_alone = !sent.is_empty() && unread <= 1;
+        let is_alone = !sent.is_empty() && unread <= 1 && Arc::strong_count(&self.sending) == 1;
         let reaches: &[Reach] =
             if is_alone { &[Reach::NextEntry, Reach::NextDecade] } else { &[Reach::NextDecade] };
         for reach in reaches {
