@@ -57,6 +57,11 @@ pub(crate) fn check(spec: &TableRebuildSpec) -> Result<(), Finding> {
         (Rule::Y16, "definition: sql describes the whole table; leave out orderBy, partitionBy and engine")
     } else if clashes("where") {
         (Rule::Y18, "where: a rebalance moves every row; filter the rows with a rebuild of its own")
+    } else if clashes("backfill") {
+        (
+            Rule::Y12,
+            "backfill: the views give the rows their values and their shard; leave out columns and rebalance",
+        )
     } else if spec.max_threads.is_some_and(|threads| !(1..=1024).contains(&threads)) {
         (Rule::Y1, "maxThreads: give 1 to 1024")
     } else {

@@ -23,15 +23,15 @@ pub(super) fn inner_types(value: Both<&str>, data_type: Both<&str>) -> Option<Bo
             // The type of an array of objects repeats the limits of its column.
             Some(each(&|value| {
                 format!(
-                    "if(isNull({value}), 0, arraySum(mapValues(mapApply((__path, __type) -> (__path, if(1{is_dynamic}, \
-                     cityHash64(__path, replaceRegexpAll(__type, 'max_[a-z_]+=[0-9]+|[(), ]', '')), 0)), \
+                    "if(isNull({value}), 0, arraySum(mapValues(mapApply((__our_path, __our_type) -> (__our_path, if(1{is_dynamic}, \
+                     cityHash64(__our_path, replaceRegexpAll(__our_type, 'max_[a-z_]+=[0-9]+|[(), ]', '')), 0)), \
                      JSONAllPathsWithTypes(assumeNotNull({value}))))))"
                 )
             }))
         }
         "Array" | "Map" => {
             // Each level of lambdas needs its own name, and an inner type has a shorter text.
-            let item = format!("__typed{}", to.text.len());
+            let item = format!("__our_typed{}", to.text.len());
             let items = Both { old: from.arguments.last()?.as_str(), new: to.arguments.last()?.as_str() };
             let types = inner_types(Both { old: &item, new: &item }, items)?;
             let list = each(&|value| {
@@ -71,9 +71,13 @@ pub(super) fn loses_nested_types(value: &str, json: Both<&Type>) -> String {
             .map(|it| sums_of_bytes(&format!("CAST({object}, {})", literal(it))));
         changes += &format!(" OR {was} != {is}");
     }
+    format!("if(isNotNull({value}) AND {}, {changes}, 0)", has_nested_types(&object))
+}
+
+/// A condition that holds if this JSON value has objects or mixed values inside an array.
+pub(super) fn has_nested_types(json: &str) -> String {
     format!(
-        "if(isNotNull({value}) AND arrayExists(__type -> match(__type, 'JSON|Dynamic'), mapValues(JSONAllPathsWithTypes({object}))), \
-         {changes}, 0)"
+        "arrayExists(__our_type -> match(__our_type, 'JSON|Dynamic'), mapValues(JSONAllPathsWithTypes({json})))"
     )
 }
 
@@ -108,15 +112,15 @@ pub(super) fn typed_paths(json: &Type) -> impl Iterator<Item = (String, &str)> {
     })
 }
 
-/// Conditions on `__path` for the paths that a JSON type gives a type to, or skips.
+/// Conditions on `__our_path` for the paths that a JSON type gives a type to, or skips.
 fn declared(json: &Type) -> Vec<String> {
     let typed = typed_paths(json)
-        .map(|(path, _)| format!("startsWith(concat(__path, '.'), {})", literal(&format!("{path}."))));
+        .map(|(path, _)| format!("startsWith(concat(__our_path, '.'), {})", literal(&format!("{path}."))));
     let skipped = json.arguments.iter().filter_map(|argument| {
         let rule = argument.strip_prefix("SKIP ")?;
         Some(match tokenize(rule)?.as_slice() {
-            [_, Token::Text(pattern)] => format!("match(__path, {})", literal(pattern)),
-            _ => format!("startsWith(__path, {})", literal(&unquoted(rule))),
+            [_, Token::Text(pattern)] => format!("match(__our_path, {})", literal(pattern)),
+            _ => format!("startsWith(__our_path, {})", literal(&unquoted(rule))),
         })
     });
     typed.chain(skipped).collect()

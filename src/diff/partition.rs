@@ -85,7 +85,7 @@ impl<'a> Partitions<'a> {
     async fn hide_the_same(&self, plan: &Plan<'_>) -> Result<bool> {
         let read = async |(side, queries): (&Side<'_>, Queries<'_>)| {
             if let Some(version) = &plan.tables.left.version_of_deletes {
-                return side.row_over(&["count()", "sum(__version)"], queries.versions(version)).await;
+                return side.row_over(&["count()", "sum(__our_version)"], queries.versions(version)).await;
             }
             let Some(signs) = plan.signs() else { return Ok(Vec::new()) };
             // A side without rows gives no sums, and so must one whose rows cancel out.
@@ -140,8 +140,8 @@ impl<'a> Readable<'a> {
         let plan = Plan::of(tables, &Options::default(), 0).map_err(Refused)?;
         let Some(expired) = plan.expired(now_seconds(&self.0)) else { return Ok(0) };
         let count = Select {
-            with: format!("{expired} AS __expired"),
-            columns: vec!["countIf(__expired)".to_owned()],
+            with: format!("{expired} AS __our_expired"),
+            columns: vec!["countIf(__our_expired)".to_owned()],
             ..Select::default()
         };
         Ok(row(&self.0, count, 1).await?[0])

@@ -24,7 +24,7 @@ const OF_A_REBUILD: [(&str, &str); 11] = [
     ("record reads", "payload_sha256"),
     ("settings, EXCHANGE, RENAME", "^(ALTER|EXCHANGE|RENAME)"),
     ("SYNC REPLICA", "^SYSTEM SYNC"),
-    ("copy, checksums, comparison", "^INSERT|__hash FROM `|__stored"),
+    ("copy, checksums, comparison", "^INSERT|__our_hash FROM `|__our_stored"),
     ("query log", "query_log"),
     ("admission of the publication", "system.(grants|clusters)|czxid, pzxid|AS rows FROM"),
     ("disks", "system.disks"),

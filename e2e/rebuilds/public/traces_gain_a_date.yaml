@@ -28,6 +28,6 @@ steps:
   - rows:
       of: |
         SELECT count() > 0, anyIf(exception, exception != '') FROM system.query_log
-        WHERE user = '{db}_rebuilder' AND query LIKE '%__variant%'
+        WHERE user = '{db}_rebuilder' AND query LIKE '%__our_variant%'
       equal: |
         SELECT 1, ''

@@ -13,6 +13,6 @@ steps:
   - sql: SYSTEM FLUSH LOGS
   - rows:
       of: |
-        SELECT count(), sum(read_rows) FROM system.query_log WHERE user = '{db}_rebuilder' AND type = 'QueryFinish' AND query LIKE '%__variant%' AND read_rows > 0
+        SELECT count(), sum(read_rows) FROM system.query_log WHERE user = '{db}_rebuilder' AND type = 'QueryFinish' AND query LIKE '%__our_variant%' AND read_rows > 0
       equal: |
         SELECT 4, 400001

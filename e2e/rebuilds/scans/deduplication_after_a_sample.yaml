@@ -26,6 +26,6 @@ steps:
   - rows:
       of: |
         SELECT sum(read_rows) >= 100000 FROM system.query_log
-        WHERE user = '{db}_rebuilder' AND type = 'QueryFinish' AND query LIKE '%__variant%' AND read_rows > 0 AND event_time_microseconds > (SELECT at FROM since)
+        WHERE user = '{db}_rebuilder' AND type = 'QueryFinish' AND query LIKE '%__our_variant%' AND read_rows > 0 AND event_time_microseconds > (SELECT at FROM since)
       equal: |
         SELECT 1

@@ -12,6 +12,6 @@ steps:
   - sql: SYSTEM FLUSH LOGS
   - rows:
       of: |
-        SELECT DISTINCT extract(query, '% ([0-9]+) = ') FROM system.query_log WHERE user = '{db}_rebuilder' AND type = 'QueryFinish' AND query LIKE '%__variant%' AND read_rows > 0
+        SELECT DISTINCT extract(query, '% ([0-9]+) = ') FROM system.query_log WHERE user = '{db}_rebuilder' AND type = 'QueryFinish' AND query LIKE '%__our_variant%' AND read_rows > 0
       equal: |
         SELECT '8'

@@ -16,7 +16,7 @@ steps:
   - rows:
       of: |
         SELECT count() > 0 FROM system.query_log
-        WHERE user = '{db}_rebuilder' AND type = 'QueryFinish' AND query LIKE '%__differs%' AND read_rows > 0
+        WHERE user = '{db}_rebuilder' AND type = 'QueryFinish' AND query LIKE '%__our_differs%' AND read_rows > 0
       equal: |
         SELECT 1
   - rows:

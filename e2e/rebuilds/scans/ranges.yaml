@@ -23,12 +23,12 @@ steps:
   - rows:
       of: |
         SELECT count() > 0, greatest(sum(read_rows), 550000) FROM system.query_log
-        WHERE user = '{db}_rebuilder' AND type = 'QueryFinish' AND query LIKE '%__variant%' AND read_rows > 0
+        WHERE user = '{db}_rebuilder' AND type = 'QueryFinish' AND query LIKE '%__our_variant%' AND read_rows > 0
       equal: |
         SELECT 1, 550000
   - rows:
       of: |
         SELECT count() > 0, greatest(sum(read_rows), 1150000) FROM system.query_log
-        WHERE user = '{db}_rebuilder' AND type = 'QueryFinish' AND query LIKE '%__differs%' AND read_rows > 0
+        WHERE user = '{db}_rebuilder' AND type = 'QueryFinish' AND query LIKE '%__our_differs%' AND read_rows > 0
       equal: |
         SELECT 1, 1150000

@@ -19,6 +19,6 @@ steps:
   - rows:
       of: |
         SELECT count() > 0, greatest(sum(read_rows), 550000) FROM system.query_log
-        WHERE user = '{db}_rebuilder' AND type = 'QueryFinish' AND query LIKE '%__is_settled%' AND read_rows > 0
+        WHERE user = '{db}_rebuilder' AND type = 'QueryFinish' AND query LIKE '%__our_is_settled%' AND read_rows > 0
       equal: |
         SELECT 1, 550000

@@ -22,6 +22,6 @@ steps:
   - rows:
       of: |
         SELECT count() > 0, greatest(sum(read_rows), 400000) FROM system.query_log
-        WHERE user = '{db}_rebuilder' AND type = 'QueryFinish' AND query LIKE '%__variant%' AND read_rows > 0
+        WHERE user = '{db}_rebuilder' AND type = 'QueryFinish' AND query LIKE '%__our_variant%' AND read_rows > 0
       equal: |
         SELECT 1, 400000

@@ -16,6 +16,6 @@ steps:
   - rows:
       of: |
         SELECT count() FROM system.query_log
-        WHERE user = '{db}_rebuilder' AND type = 'QueryFinish' AND query LIKE '%__differs%' AND read_rows > 0
+        WHERE user = '{db}_rebuilder' AND type = 'QueryFinish' AND query LIKE '%__our_differs%' AND read_rows > 0
       equal: |
         SELECT 0

@@ -20,13 +20,13 @@ steps:
       of: |
         SELECT least(sum(read_rows), 4000) FROM system.query_log
         WHERE user = '{db}_rebuilder' AND type = 'QueryFinish'
-          AND has(tables, '{db}.target') AND query LIKE '%count() AS __rows, sum(%' AND query NOT LIKE '%__stored%'
+          AND has(tables, '{db}.target') AND query LIKE '%count() AS __our_rows, sum(%' AND query NOT LIKE '%__our_stored%'
       equal: SELECT 4000
   - rows:
       of: |
         SELECT count() > 0 FROM system.query_log
         WHERE user = '{db}_rebuilder' AND type = 'QueryFinish'
-          AND query LIKE '%AS __repeats%' AND read_rows > 0
+          AND query LIKE '%AS __our_repeats%' AND read_rows > 0
       equal: SELECT 1
   - rows:
       of: |

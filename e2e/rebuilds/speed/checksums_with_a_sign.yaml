@@ -20,7 +20,7 @@ steps:
       of: |
         SELECT least(sum(read_rows), 4000) FROM system.query_log
         WHERE user = '{db}_rebuilder' AND type = 'QueryFinish'
-          AND has(tables, '{db}.target') AND query LIKE '%count() AS __rows, sum(%' AND query NOT LIKE '%__stored%'
+          AND has(tables, '{db}.target') AND query LIKE '%count() AS __our_rows, sum(%' AND query NOT LIKE '%__our_stored%'
       equal: SELECT 4000
   - rows:
       of: |

@@ -21,11 +21,11 @@ steps:
       of: |
         SELECT DISTINCT Settings['max_threads'] FROM system.query_log
         WHERE user = '{db}_rebuilder' AND type = 'QueryFinish'
-          AND query LIKE '%__variant%' AND read_rows > 0
+          AND query LIKE '%__our_variant%' AND read_rows > 0
       equal: SELECT 16
   - rows:
       of: |
         SELECT DISTINCT Settings['max_threads'], Settings['max_final_threads'] FROM system.query_log
         WHERE user = '{db}_rebuilder' AND type = 'QueryFinish'
-          AND query LIKE '%__differs%' AND read_rows > 0
+          AND query LIKE '%__our_differs%' AND read_rows > 0
       equal: SELECT 16, 16

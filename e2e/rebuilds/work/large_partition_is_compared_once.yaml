@@ -26,6 +26,6 @@ steps:
   - sql: SYSTEM FLUSH LOGS
   - rows:
       of: |
-        SELECT count() FROM system.query_log WHERE user = '{db}_rebuilder' AND type = 'QueryFinish' AND query LIKE '%__differs%' AND read_rows >= 50000
+        SELECT count() FROM system.query_log WHERE user = '{db}_rebuilder' AND type = 'QueryFinish' AND query LIKE '%__our_differs%' AND read_rows >= 50000
       equal: |
         SELECT 1

@@ -73,7 +73,9 @@ pub fn assert_compared_today(env: &Environment, status: &Value) {
         .iter()
         .find(|it| it.statement.kind == StatementKind::Exchange && it.statement.text.contains("shop"))
         .unwrap();
-    assert!(sent.iter().any(|it| it.sequence < exchange.sequence && it.statement.text.contains("__stored")));
+    assert!(
+        sent.iter().any(|it| it.sequence < exchange.sequence && it.statement.text.contains("__our_stored"))
+    );
 }
 
 impl Upgrade {

@@ -85,7 +85,11 @@ pub trait Catalog {
     }
     /// [`Self::members`] with further reads, in fewer requests. With the default, the driver makes each read by itself.
     #[doc(hidden)]
-    fn first_reads(&self, _ask: &MembersAsk, _beside: &Beside) -> impl Future<Output = Option<FirstReads>> + Send {
+    fn first_reads(
+        &self,
+        _ask: &MembersAsk,
+        _beside: &Beside,
+    ) -> impl Future<Output = Option<FirstReads>> + Send {
         std::future::ready(None)
     }
     /// What an admitted operation would run into later (B-4, B-7, B-9), each member at its own endpoint.

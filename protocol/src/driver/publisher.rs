@@ -82,9 +82,11 @@ pub(crate) async fn drive(
         answer = match call {
             PortCall::ReadRecord(key) => PortAnswer::Record(control.read_all(&key).await),
             PortCall::Members { ask, beside } => members(catalog, &ask, &beside).await,
-            PortCall::States(ask) => {
-                PortAnswer::Members { members: catalog.states(&ask).await, activity: None, further: Vec::new() }
-            }
+            PortCall::States(ask) => PortAnswer::Members {
+                members: catalog.states(&ask).await,
+                activity: None,
+                further: Vec::new(),
+            },
             PortCall::Database(ask) => PortAnswer::Database(catalog.database(&ask).await),
             PortCall::Partitions(ask) => PortAnswer::Partitions(catalog.partitions(&ask).await),
             PortCall::Contents(ask) => PortAnswer::Contents(catalog.contents(&ask).await),
@@ -119,7 +121,9 @@ pub(crate) async fn drive(
 }
 
 async fn members(catalog: &impl Catalog, ask: &MembersAsk, beside: &Beside) -> PortAnswer {
-    if let Some(FirstReads { members, activity, creations, preflight }) = catalog.first_reads(ask, beside).await {
+    if let Some(FirstReads { members, activity, creations, preflight }) =
+        catalog.first_reads(ask, beside).await
+    {
         let further = creations.map(Answer::Creations).into_iter().chain(preflight.map(Answer::Preflight));
         return PortAnswer::Members { members, activity, further: further.collect() };
     }

@@ -85,9 +85,11 @@ pub(crate) fn real(engine: &mut Engine, key: &InputKey) -> Result<PortAnswer, St
         InputKey::Begin => PortAnswer::Begin,
         InputKey::Slot(rows, bound) => PortAnswer::Record(slot(engine, rows, *bound)?),
         InputKey::Members(call, found) => match &*engine.calls.get(*call) {
-            CallData::Members(ask) => {
-                PortAnswer::Members { members: members(engine, ask, found)?, activity: None, further: Vec::new() }
-            }
+            CallData::Members(ask) => PortAnswer::Members {
+                members: members(engine, ask, found)?,
+                activity: None,
+                further: Vec::new(),
+            },
             _ => return Err("members without a question".into()),
         },
         InputKey::Preflight(call, found) => match &*engine.calls.get(*call) {

@@ -1,5 +1,6 @@
 //! Parsing and quoting of ClickHouse SQL.
 
+pub mod aliases;
 pub mod data_type;
 pub(crate) mod distributed;
 pub mod engine;

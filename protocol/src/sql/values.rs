@@ -21,7 +21,7 @@ pub(crate) fn has_floats(data_type: &str) -> bool {
 pub fn canonical(value: &str, data_type: &str) -> String {
     let data_type = Type::parse(data_type);
     // Each level of lambdas needs its own name, and an inner type has a shorter text.
-    let item = format!("__item{}", data_type.text.len());
+    let item = format!("__our_item{}", data_type.text.len());
     let canonical_item = || canonical(&item, &data_type.item());
     match data_type.name.as_str() {
         _ if data_type.kind() == Kind::Float => format!("if({value} = 0, 0, {value})"),

@@ -20,17 +20,16 @@ pub enum Varying {
     NamedInKeyError,
 }
 
-const FUNCTIONS: [(&[&str], &[Varying]); 13] = [
+const FUNCTIONS: [(&[&str], &[Varying]); 12] = [
     (&["now", "today"], &[Clock, AllowedInDefault, Stamp, Unrepeatable, NamedInKeyError]),
-    (&["now64", "UTCTimestamp"], &[Clock, AllowedInDefault]),
-    (&["current_timestamp"], &[Clock, AllowedInDefault, Unrepeatable]),
+    (&["now64", "UTCTimestamp", "UTC_timestamp"], &[Clock, AllowedInDefault]),
+    (&["current_timestamp", "current_date", "curdate"], &[Clock, AllowedInDefault, Unrepeatable]),
     (&["yesterday"], &[AllowedInDefault, Stamp, Unrepeatable]),
-    (&["current_date", "UTC_timestamp", "generateUUIDv7"], &[AllowedInDefault]),
     (&["UTC"], &[Stamp, Unrepeatable]),
     (&["rand"], &[SpreadsRows, Stamp, Unrepeatable, NamedInKeyError]),
     (&["rand32", "rand64"], &[SpreadsRows]),
     (&["generate"], &[Stamp, Unrepeatable, NamedInKeyError]),
-    (&["generateUUIDv4"], &[AllowedInDefault, SpreadsRows]),
+    (&["generateUUIDv4", "generateUUIDv7"], &[AllowedInDefault, SpreadsRows]),
     (&["cur", "canonicalRand", "hostName", "FQDN", "server", "getMacro", "queryID"], &[Stamp]),
     (&["rowNumber", "blockNumber"], &[NamedInKeyError]),
     (&["dictGet"], &[Unrepeatable, NamedInKeyError]),
@@ -63,5 +62,10 @@ mod tests {
         assert_eq!(properties("NOW"), [true, true, false]);
         assert_eq!(properties("nowInBlock"), [false, true, true]);
         assert_eq!(properties("toDate"), [false; 3]);
+        assert!(
+            ["current_date", "curdate", "UTC_timestamp"]
+                .iter()
+                .all(|it| is_clock(it) && Unrepeatable.applies_to(it))
+        );
     }
 }

@@ -1,5 +1,6 @@
 //! What must hold before a publication takes the Keeper record.
 
+mod at_once;
 mod bad_input;
 mod last_check;
 mod plan;

@@ -100,7 +100,10 @@ impl Ports {
                 Some(Fault::LostBefore) => LocalOutcome::Unknown,
                 Some(fault) => {
                     let due_ms = world.now.boot_ms + if let Fault::Delayed(ms) = fault { ms } else { 0 };
-                    let is_alter = matches!(order.statement, Statement::Set { .. } | Statement::Workload(_));
+                    let is_alter = matches!(
+                        order.statement,
+                        Statement::Set { .. } | Statement::Reset { .. } | Statement::Workload(_)
+                    );
                     let latest_ms = if is_alter { order.by_ms + ALTER_LATE_MS_MAX } else { u64::MAX };
                     servers.late.push((due_ms.min(latest_ms), at, order.clone()));
                     LocalOutcome::Unknown

@@ -83,8 +83,11 @@ impl Servers {
         match &order.statement {
             Statement::Set { table, mark, value } => {
                 let settings = &mut self.tables.replica_mut(number_of(world, at, table)?, at).settings;
-                settings.remove(mark);
-                settings.extend(value.clone().map(|value| (*mark, value)));
+                settings.insert(*mark, value.clone());
+            }
+            Statement::Reset { table, marks } => {
+                let settings = &mut self.tables.replica_mut(number_of(world, at, table)?, at).settings;
+                settings.retain(|mark, _| !marks.contains(mark));
             }
             Statement::Rows { change: Change::Copy { .. }, until_seconds, .. } if !in_time(until_seconds) => {
                 return Err(TIMEOUT_EXCEEDED);

@@ -62,8 +62,12 @@ pub(crate) async fn settle(
     let each = connection.endpoints().iter().map(|endpoint| async move {
         let uncovered = async {
             let Some(retained) = retained else { return Vec::new() };
-            let unread =
-                |_| vec![format!("row policies of {} could not be read, and none covers {retained}", target.table)];
+            let unread = |_| {
+                vec![format!(
+                    "row policies of {} could not be read, and none covers {retained}",
+                    target.table
+                )]
+            };
             policies(connection, endpoint, target, retained).await.unwrap_or_else(unread)
         };
         let (mut left, reloaded) = join!(uncovered, reload(connection, endpoint, target));

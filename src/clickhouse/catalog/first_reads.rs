@@ -33,7 +33,12 @@ impl MemberCatalog {
     }
 
     /// Reads all of that and the preflight, with one request for each server.
-    pub(super) async fn all_at_once(&self, ask: &MembersAsk, beside: &Beside, preflight: &PreflightAsk) -> FirstReads {
+    pub(super) async fn all_at_once(
+        &self,
+        ask: &MembersAsk,
+        beside: &Beside,
+        preflight: &PreflightAsk,
+    ) -> FirstReads {
         let (activity, (members, failures), creations, preflight) = join!(
             self.activity_if_wanted(beside),
             self.connection.at_each(|endpoint| self.counted_at_once(endpoint, ask, beside)),
@@ -54,8 +59,11 @@ impl MemberCatalog {
         ask: &MembersAsk,
         beside: &Beside,
     ) -> Result<MemberAnswer, ReadFailure> {
-        let count = if beside.stored_rows { sql::count_of_stored_rows } else { sql::count };
-        let count = [count(&ask.database, ask.count_of.as_deref().unwrap_or_default())];
+        let name = ask.count_of.as_deref().unwrap_or_default();
+        let count = match beside.stored_rows {
+            true => [sql::stored_rows(&ask.database, &members::names(ask))],
+            false => [sql::count(&ask.database, name)],
+        };
         let (look, counted) = join!(
             members::look(&self.connection, endpoint, ask, Depth::Whole),
             Stack::read(&self.connection, endpoint, &count),
@@ -63,6 +71,10 @@ impl MemberCatalog {
         let counts: Vec<CountRow> = match counted {
             // The look says which table is missing.
             Err(ReadFailure::NoTable) => Vec::new(),
+            counted if beside.stored_rows => {
+                let of_each = counted?.rows::<(CountRow, (String,))>()?.into_iter();
+                of_each.filter(|(_, (table,))| table == name).map(|(count, _)| count).collect()
+            }
             counted => counted?.rows()?,
         };
         self.member(endpoint, ask, look?.1, &counts).await

@@ -18,7 +18,7 @@ mod preflight;
 pub(crate) mod presence;
 pub mod probe;
 pub(super) mod processes;
-mod rebuild;
+pub(super) mod rebuild;
 pub(crate) mod remains;
 pub(crate) mod replication_queue;
 pub(crate) mod survey;

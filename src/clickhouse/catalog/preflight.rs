@@ -86,7 +86,11 @@ struct Look {
     paths: Vec<(TableName, String)>,
 }
 
-async fn one(connection: &Connection, endpoint: &Endpoint, ask: &PreflightAsk) -> Result<Look, Vec<FailedRead>> {
+async fn one(
+    connection: &Connection,
+    endpoint: &Endpoint,
+    ask: &PreflightAsk,
+) -> Result<Look, Vec<FailedRead>> {
     let look = || async {
         let stack = read(connection, endpoint, ask).await?;
         facts(stack, ask).map_err(|failure| vec![failed(endpoint, failure, SELECT_SYSTEM)])

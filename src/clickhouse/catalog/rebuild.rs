@@ -5,10 +5,13 @@ use crate::clickhouse::sql::rebuild as sql;
 use crate::clickhouse::stack::Stack;
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
+use futures::future::join_all;
 use publication_protocol::observation::failure::{ReadFailure, Silence};
 use publication_protocol::observation::parts::FailingMutation;
 use publication_protocol::observation::rebuild::{Server, SnapshotRequest, Table, TableSnapshot};
 use publication_protocol::sql::parse::TableName;
+use publication_protocol::types::identity::ServerUuid;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 const HURRIED: Duration = Duration::from_secs(3);
@@ -24,6 +27,21 @@ pub(in crate::clickhouse) async fn snapshot(connection: &Connection, ask: &Snaps
         forget_unused();
     }
     TableSnapshot { servers, failures }
+}
+
+/// The rows of each running statement of a rebuild by its id, on the servers that answer soon.
+pub(in crate::clickhouse) async fn running(
+    connection: &Connection,
+    target: &TableName,
+) -> BTreeMap<ServerUuid, BTreeMap<String, u64>> {
+    let reads = &[sql::running(target)];
+    let one = |endpoint| async move {
+        let mut stack =
+            tokio::time::timeout(HURRIED, Stack::read(connection, endpoint, reads)).await.ok()?.ok()?;
+        let (_, running): (u64, Vec<(String, u64)>) = stack.rows().ok()?.pop()?;
+        Some((stack.server, BTreeMap::from_iter(running)))
+    };
+    join_all(connection.endpoints().iter().map(one)).await.into_iter().flatten().collect()
 }
 
 async fn one(

@@ -22,25 +22,25 @@ short_rows!(
 
 #[derive(Row, Deserialize)]
 pub(super) struct ReadingRow {
-    #[serde(rename = "__table")]
+    #[serde(rename = "__our_table")]
     table: String,
-    #[serde(rename = "__shard")]
+    #[serde(rename = "__our_shard")]
     shard: u64,
-    #[serde(rename = "__part")]
+    #[serde(rename = "__our_part")]
     part: String,
-    #[serde(rename = "__stored")]
+    #[serde(rename = "__our_stored")]
     stored: u64,
-    #[serde(rename = "__partition")]
+    #[serde(rename = "__our_partition")]
     partition: String,
-    #[serde(rename = "__hour")]
+    #[serde(rename = "__our_hour")]
     hour: u64,
-    #[serde(rename = "__rows")]
+    #[serde(rename = "__our_rows")]
     rows: u64,
-    #[serde(rename = "__left_out")]
+    #[serde(rename = "__our_left_out")]
     left_out: u64,
-    #[serde(rename = "__expiring")]
+    #[serde(rename = "__our_expiring")]
     expiring: u64,
-    #[serde(rename = "__hash")]
+    #[serde(rename = "__our_hash")]
     hash: u64,
 }
 

@@ -1,5 +1,6 @@
 //! Sorts out what one server says about the columns and keys of a rebuild's tables, and about its limits (Y-1, Y-2).
 
+use crate::clickhouse::sql::rebuild::IGNORES_VIEW_ERRORS;
 use crate::clickhouse::stack::Stack;
 use publication_protocol::driver::rebuild::port::Description;
 use publication_protocol::observation::failure::ReadFailure;
@@ -11,7 +12,7 @@ use publication_protocol::rebuild::writers::Profile;
 use publication_protocol::sql::parse::TableName;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Leaves the row policies in the stack.
+/// Leaves the row policies and the aggregate functions in the stack.
 pub(super) fn of(
     stack: &mut Stack,
     both: &Both<TableName>,
@@ -20,13 +21,14 @@ pub(super) fn of(
     let all = structures(stack)?;
     let structure = |name: &TableName| all.get(name).cloned().unwrap_or_default();
     let both = Both { old: &both.old, new: &both.new };
-    let ignores_view_errors = stack.rows::<(u8,)>()? != [(0,)];
-    let newer_settings = stack.rows()?.into_iter().map(|(name,)| name).collect();
+    let mut known = BTreeMap::from_iter(stack.rows::<(String, String)>()?);
+    let ignores_view_errors = known.remove(IGNORES_VIEW_ERRORS).is_none_or(|value| value != "0");
+    let newer_settings = known.into_keys().collect();
     Ok(Description {
         profiles: vec![Profile { version: stack.version.clone(), ignores_view_errors }],
         structures: both.map(structure),
         others: others.iter().map(structure).collect(),
-        aggregates: stack.rows()?.into_iter().map(|(name,)| name).collect(),
+        aggregates: BTreeSet::new(),
         settings: [(stack.server.clone(), BTreeMap::from_iter(stack.rows::<(String, String)>()?))].into(),
         allowances: Vec::new(),
         filtered: BTreeSet::new(),

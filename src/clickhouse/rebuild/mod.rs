@@ -112,6 +112,12 @@ impl Servers<'_> {
         self.system.rows_of_all(|| listed_tables(cluster, None)).await
     }
 
+    /// The rows of each running statement of a rebuild, by its server and its query id.
+    pub(crate) async fn running(&self, names: &Names) -> BTreeMap<ServerUuid, BTreeMap<String, u64>> {
+        let target = TableName { database: names.database.clone(), table: names.target.clone() };
+        super::catalog::rebuild::running(&self.connection, &target).await
+    }
+
     fn sender(&self) -> Sender<'_> {
         Sender { connection: &self.connection, user: self.user.as_ref() }
     }
@@ -134,7 +140,9 @@ impl Process for Servers<'_> {
 
     async fn wait_for_the_publication(&self) {
         match &self.published {
-            Some(published) => _ = tokio::time::timeout(PUBLICATION_WAIT, published.lock().await.changed()).await,
+            Some(published) => {
+                _ = tokio::time::timeout(PUBLICATION_WAIT, published.lock().await.changed()).await
+            }
             None => tokio::time::sleep(PUBLICATION_POLL).await,
         }
     }

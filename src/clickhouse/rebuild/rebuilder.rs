@@ -58,6 +58,7 @@ impl Rebuilder<'_> {
         let mut found = description::of(&mut stack, &both, others)?;
         found.allowances.extend(self.allowance_at(endpoint).await);
         let policies: Vec<(String, String)> = stack.rows()?;
+        found.aggregates = stack.rows()?.into_iter().map(|(name,)| name).collect();
         found.filtered = self.filtered_at(endpoint, &policies, &[&[both.old], others].concat()).await?;
         Ok(found)
     }

@@ -77,7 +77,7 @@ impl Sender<'_> {
         let outcome = self.send_one(order, &[]).await;
         let is_refused = matches!(outcome, LocalOutcome::Failed(code) if DEFINITION_REFUSED.contains(&code));
         if is_refused
-            && matches!(order.statement, Statement::Set { .. })
+            && matches!(order.statement, Statement::Set { .. } | Statement::Reset { .. })
             && let Some(endpoint) = self.connection.endpoint_of(&order.server).await
             && let Ok(allowing) = permissions(self.connection, endpoint).await
         {
@@ -91,11 +91,18 @@ impl Sender<'_> {
         let creating;
         let mut all: Vec<(&str, String)> = settings::read(LONG, timeouts.ddl_wait);
         all.push(("query_id", order.query_id.clone()));
+        let altering = || {
+            let allowed = allowing.iter().map(|name| (name.as_str(), "1".to_owned()));
+            [vec![("query_id", order.query_id.clone())], pinned::altering(), allowed.collect()].concat()
+        };
         let (connection, statement, limit) = match &order.statement {
             Statement::Set { table, mark, value } => {
-                all = [vec![("query_id", order.query_id.clone())], pinned::altering()].concat();
-                all.extend(allowing.iter().map(|name| (name.as_str(), "1".to_owned())));
-                (Some(self.connection), sql::set(table, *mark, value.as_deref()), ALTER_WAIT)
+                all = altering();
+                (Some(self.connection), sql::set(table, *mark, value), ALTER_WAIT)
+            }
+            Statement::Reset { table, marks } => {
+                all = altering();
+                (Some(self.connection), sql::reset(table, marks), ALTER_WAIT)
             }
             Statement::Rows { method, change: Change::Copy { chunk, effort }, until_seconds } => {
                 all.extend(pinned::copying(method, chunk, *effort, &order.server));

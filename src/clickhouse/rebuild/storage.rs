@@ -79,7 +79,8 @@ pub(super) async fn read(
             stored.uncompressed_bytes += found.uncompressed_bytes;
         }
     }
-    let (drop_bytes_max,) = stack.rows()?.pop().unwrap_or_default();
+    let (of_profile, of_server) = (stack.rows()?.pop(), stack.rows()?.pop());
+    let (drop_bytes_max,) = of_profile.or(of_server).unwrap_or_default();
     let storage = Storage {
         server: endpoint.label().to_owned(),
         version: stack.version.clone(),

@@ -46,7 +46,7 @@ pub(in crate::clickhouse) fn uncovered_policies(target: &TableName, retained: &s
 }
 
 /// A size limit of the user's profile, or else of the server.
-pub(super) fn drop_limit(name: &str) -> String {
+fn drop_limit(name: &str) -> String {
     format!(
         "ifNull(coalesce((SELECT toUInt64OrNull(any(value)) FROM system.settings WHERE name = '{name}' AND changed), \
          (SELECT toUInt64OrNull(any(value)) FROM system.server_settings WHERE name = '{name}')), 0)"

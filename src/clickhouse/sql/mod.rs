@@ -253,7 +253,9 @@ struct Branch<'a> {
 impl Branch<'_> {
     fn can_be_shared(&self) -> bool {
         let mut sources = [" FROM system.tables WHERE ", " FROM system.replicas WHERE "].into_iter();
-        sources.any(|it| self.rest.starts_with(it)) && !self.rest.contains(" BY ") && !self.rest.contains(" LIMIT ")
+        sources.any(|it| self.rest.starts_with(it))
+            && !self.rest.contains(" BY ")
+            && !self.rest.contains(" LIMIT ")
     }
 
     fn text(&self) -> String {
@@ -431,6 +433,12 @@ pub(super) fn count_of_stored_rows(database: &str, name: &str) -> Inner {
         literal(database),
         literal(name)
     ))
+}
+
+/// [`count_of_stored_rows`] of each of these tables, with its name. In a stack it shares the read of [`tables`].
+pub(super) fn stored_rows(database: &str, names: &[&str]) -> Inner {
+    let columns = count_of_stored_rows("", "").split().0.to_owned();
+    Inner(format!("SELECT {columns}{}", tables(database, names).split().1)).beside("name")
 }
 
 /// The slot, behind a row that is always there and says who answers: an absent key must be told from no answer. Beside

@@ -8,9 +8,7 @@ use crate::environment::{kube_now, now};
 use crate::kubernetes::leader::Pause;
 use kube::ResourceExt;
 use kube::runtime::reflector::ObjectRef;
-use publication_protocol::driver::rebuild::port::Tables;
 use publication_protocol::driver::rebuild::{Report, View};
-use publication_protocol::observation::rebuild::SnapshotRequest;
 use publication_protocol::record::rebuild::Stage;
 use publication_protocol::types::identity::Names;
 use std::sync::{Mutex, PoisonError};
@@ -19,6 +17,9 @@ use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, timeout};
 
 const TICK: Duration = Duration::from_secs(1);
+/// The servers are asked about a statement once it has run this long, and then at this interval.
+const FIRST_LOOK: Duration = Duration::from_secs(2);
+const LOOK_INTERVAL: Duration = Duration::from_secs(5);
 /// A pass that shows no progress for this long, while no server runs its statement, has lost a connection.
 const STANDSTILL: Duration = Duration::from_secs(90);
 
@@ -126,7 +127,7 @@ impl<'a> Reporter<'a> {
         };
         // It finishes its write, so that an older status never lands on a newer one.
         let showing = async {
-            let mut alive = begun;
+            let (mut alive, mut looked) = (begun, None::<Instant>);
             loop {
                 tokio::select! {
                     () = ended.notified() => break,
@@ -138,12 +139,16 @@ impl<'a> Reporter<'a> {
                 alive = alive.max(since);
                 if !is_paused() && (is_called_off() || alive.elapsed() > STANDSTILL) {
                     dropped.notify_one();
-                } else if !is_paused() && since.elapsed() > TICK / 2 {
-                    let snapshot = servers.snapshot(&SnapshotRequest::hurried(names, Vec::new())).await;
-                    if snapshot.servers.iter().any(|server| !server.running.is_empty()) {
+                } else if looked.is_some_and(|at| at > since && at.elapsed() < LOOK_INTERVAL) {
+                    // The status has what the last look found, which is ahead of this view.
+                    continue;
+                } else if !is_paused() && since.elapsed() > FIRST_LOOK {
+                    looked = Some(Instant::now());
+                    let running = servers.running(names).await;
+                    if running.values().any(|it| !it.is_empty()) {
                         alive = Instant::now();
                     }
-                    view.add_running(&snapshot, since.elapsed());
+                    view.add_running(&running, since.elapsed());
                 }
                 // What the last pass has found stays in the status until this one gets further.
                 let has_error = self.shown().is_some_and(|it| it.error.is_some());

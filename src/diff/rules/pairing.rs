@@ -17,22 +17,22 @@ pub(in crate::diff) struct Found {
 /// The equal rows of one side in the third read. If `found` is 0, they are instead all the other rows of the key.
 #[derive(Debug, Clone, Default, Deserialize)]
 pub(in crate::diff) struct Group {
-    #[serde(rename = "__key")]
+    #[serde(rename = "__our_key")]
     key: u64,
-    #[serde(rename = "__found")]
+    #[serde(rename = "__our_found")]
     found: u64,
-    #[serde(rename = "__count")]
+    #[serde(rename = "__our_count")]
     count: u64,
-    #[serde(rename = "__sum")]
+    #[serde(rename = "__our_sum")]
     sum: u64,
     /// It has the hash of each exact or rounded column.
-    #[serde(rename = "__hashes")]
+    #[serde(rename = "__our_hashes")]
     hashes: Vec<u64>,
     /// It has the sum of each rounded column, on a scale on which its allowance is 1.
-    #[serde(rename = "__floats")]
+    #[serde(rename = "__our_floats")]
     floats: Vec<f64>,
     /// It is a JSON array with the text of each of those columns. It is parsed only for the rows that are shown.
-    #[serde(rename = "__values")]
+    #[serde(rename = "__our_values")]
     pub values: String,
 }
 

@@ -26,7 +26,7 @@ pub(in crate::diff) struct Select {
     pub group_by: Option<&'static str>,
 }
 
-/// The queries of one side. `__row` is the hash of a row's exact values, and `__key` that of its key.
+/// The queries of one side. `__our_row` is the hash of a row's exact values, and `__our_key` that of its key.
 #[derive(Clone, Copy)]
 pub(in crate::diff) struct Queries<'a> {
     plan: &'a Plan<'a>,
@@ -49,15 +49,15 @@ impl<'a> Queries<'a> {
         };
         let mut columns = vec![
             SERVER.to_owned(),
-            "toUInt64(__bucket)".to_owned(),
+            "toUInt64(__our_bucket)".to_owned(),
             "count()".to_owned(),
             expired.as_ref().map_or("toUInt64(0)".to_owned(), |it| format!("countIf({it})")),
-            sum("__row"),
+            sum("__our_row"),
             self.floats().map_or("toFloat64(0)".to_owned(), |it| sum(&it)),
         ];
         let unsure = self.plan.columns.iter().filter(|it| it.way == Way::Unsure);
-        columns.extend(unsure.map(|it| sum(&hash(["__row", &self.value(it).hashed]))));
-        Select { columns, group_by: Some("__bucket"), ..self.selected() }
+        columns.extend(unsure.map(|it| sum(&hash(["__our_row", &self.value(it).hashed]))));
+        Select { columns, group_by: Some("__our_bucket"), ..self.selected() }
     }
 
     /// Gives the words of the first read for all rows together. One more sum covers what that read leaves out: the bytes of
@@ -67,7 +67,7 @@ impl<'a> Queries<'a> {
         columns[1] = "toUInt64(0)".to_owned();
         let states = self.plan.tables.left.columns.iter().filter(|it| holds_more_than_its_result(it));
         let states = Vec::from_iter(states.map(|it| format!("toString({})", identifier(&it.name))));
-        let all = hash(states.iter().map(String::as_str).chain(["__row"]));
+        let all = hash(states.iter().map(String::as_str).chain(["__our_row"]));
         columns.push(match self.plan.expired(now_seconds) {
             Some(expired) => format!("sumIf({all}, NOT ({expired}))"),
             None if states.is_empty() => "toUInt64(0)".to_owned(),
@@ -80,23 +80,24 @@ impl<'a> Queries<'a> {
     pub(in crate::diff) fn versions(self, version: &str) -> Select {
         let key = self.plan.tables.left.sorting_key.join(", ");
         let mut select = self.unexpired();
-        select.with += &format!(", cityHash64(toString(tuple({key}))) AS __sorted");
-        let columns = vec![format!("cityHash64(__sorted, max({})) AS __version", identifier(version))];
-        Select { columns, is_final: false, group_by: Some("__sorted"), ..select }
+        select.with += &format!(", cityHash64(toString(tuple({key}))) AS __our_sorted");
+        let columns =
+            vec![format!("cityHash64(__our_sorted, max({})) AS __our_version", identifier(version))];
+        Select { columns, is_final: false, group_by: Some("__our_sorted"), ..select }
     }
 
     /// Gives each server that is reached, with the number and the hashes of the rows that the first read selects.
     /// FINAL drops a row whose sums are 0 only if it reads them.
     pub(in crate::diff) fn count(self) -> Select {
-        Select { columns: [SERVER, "count()", "sum(__row)"].map(str::to_owned).into(), ..self.selected() }
+        Select { columns: [SERVER, "count()", "sum(__our_row)"].map(str::to_owned).into(), ..self.selected() }
     }
 
     /// The second read gives the words of a `buckets::Hashed` for each row of these buckets.
     pub(in crate::diff) fn hashes(self, buckets: &[u16]) -> Select {
         let floats = self.floats().unwrap_or_else(|| "toFloat64(0)".to_owned());
         let mut select = self.unexpired();
-        select.conditions.push(format!("__bucket IN {buckets:?}"));
-        Select { columns: vec!["__row".to_owned(), "__key".to_owned(), floats], ..select }
+        select.conditions.push(format!("__our_bucket IN {buckets:?}"));
+        Select { columns: vec!["__our_row".to_owned(), "__our_key".to_owned(), floats], ..select }
     }
 
     /// The third read gives a `pairing::Group` for each of these rows, and one for all other rows of each of these keys.
@@ -109,22 +110,24 @@ impl<'a> Queries<'a> {
         let texts =
             columns.iter().filter(|_| with_values).map(|it| format!("toValidUTF8({})", self.value(it).shown));
         let cut = format!(
-            "__text -> if(lengthUTF8(__text) > {width}, concat(substringUTF8(__text, 1, {width}), '…'), __text)"
+            "__our_text -> if(lengthUTF8(__our_text) > {width}, concat(substringUTF8(__our_text, 1, {width}), '…'), __our_text)"
         );
         let mut select = self.unexpired();
-        select.conditions.push(format!("(__is_found OR {})", is_among("__key", keys)));
-        select.with +=
-            &format!(", {} AS __is_found, if(__is_found, __row, 0) AS __found", is_among("__row", rows));
+        select.conditions.push(format!("(__our_is_found OR {})", is_among("__our_key", keys)));
+        select.with += &format!(
+            ", {} AS __our_is_found, if(__our_is_found, __our_row, 0) AS __our_found",
+            is_among("__our_row", rows)
+        );
         select.columns = vec![
-            "__key".to_owned(),
-            "__found".to_owned(),
-            "count() AS __count".to_owned(),
-            "sum(__row) AS __sum".to_owned(),
-            format!("any({}) AS __hashes", array(hashes, "UInt64")),
-            format!("{} AS __floats", array(floats, "Float64")),
-            format!("any(toJSONString(arrayMap({cut}, {}))) AS __values", array(texts, "String")),
+            "__our_key".to_owned(),
+            "__our_found".to_owned(),
+            "count() AS __our_count".to_owned(),
+            "sum(__our_row) AS __our_sum".to_owned(),
+            format!("any({}) AS __our_hashes", array(hashes, "UInt64")),
+            format!("{} AS __our_floats", array(floats, "Float64")),
+            format!("any(toJSONString(arrayMap({cut}, {}))) AS __our_values", array(texts, "String")),
         ];
-        Select { group_by: Some("__key, __found"), ..select }
+        Select { group_by: Some("__our_key, __our_found"), ..select }
     }
 
     /// Gives the words of a `pairing::Balance` for each of these keys, and for all other keys together. It reads without FINAL.
@@ -135,11 +138,11 @@ impl<'a> Queries<'a> {
         let others = others.filter(|it| with_values || self.plan.key.contains(&it.name));
         let row = hash(others.map(|it| self.value(it).hashed.as_str()));
         let columns = vec![
-            format!("if({}, __key, 0) AS __balanced", is_among("__key", keys)),
+            format!("if({}, __our_key, 0) AS __our_balanced", is_among("__our_key", keys)),
             format!("sum({sign})"),
             format!("sum({sign} * toInt64({row}))"),
         ];
-        Select { columns, is_final: false, group_by: Some("__balanced"), ..self.unexpired() }
+        Select { columns, is_final: false, group_by: Some("__our_balanced"), ..self.unexpired() }
     }
 
     fn own<T>(self, pair: Pair<T>) -> T {
@@ -155,7 +158,7 @@ impl<'a> Queries<'a> {
         let hashed = |column: &'a Compared| self.value(column).hashed.as_str();
         let row = hash(plan.columns.iter().filter(|it| it.way != Way::Unsure).map(hashed));
         let key = match plan.key.is_empty() {
-            true => "__row".to_owned(),
+            true => "__our_row".to_owned(),
             false => hash(plan.columns.iter().filter(|it| plan.key.contains(&it.name)).map(hashed)),
         };
         // If each hour or day is a bucket, new rows are in few of them, however many they are.
@@ -164,10 +167,10 @@ impl<'a> Queries<'a> {
                 format!("ifNull(toInt64({}), 0)", identifier(&day.name))
             }
             Some(time) => format!("ifNull(intDiv(toInt64({}), 3600), 0)", identifier(&time.name)),
-            None => "__row".to_owned(),
+            None => "__our_row".to_owned(),
         };
         Select {
-            with: format!("{row} AS __row, {key} AS __key, CAST({bucket}, 'UInt16') AS __bucket"),
+            with: format!("{row} AS __our_row, {key} AS __our_key, CAST({bucket}, 'UInt16') AS __our_bucket"),
             is_final: table.is_final(),
             conditions: plan
                 .filter
@@ -207,7 +210,7 @@ impl<'a> Queries<'a> {
     /// So the roundings of many rows cancel out, and two values that have changed places do not.
     fn floats(self) -> Option<String> {
         let weighted = self.rounded().map(|(value, at)| {
-            let random = format!("cityHash64(__row, {at})");
+            let random = format!("cityHash64(__our_row, {at})");
             format!("{value} * if({random} % 2 = 0, 1, -1) * (1 + {random} % 1000003 / 1000003)")
         });
         let sum = Vec::from_iter(weighted).join(" + ");

@@ -1,6 +1,7 @@
 //! What a comparison needs to know of one table: how its engine merges rows, its keys, its columns and its TTLs.
 
 use super::text::{changes_by_itself, elements, has_outer, reads, rewritten, split};
+use publication_protocol::sql::aliases;
 use publication_protocol::sql::data_type::{Kind, Type};
 use publication_protocol::sql::engine::Engine;
 use publication_protocol::sql::lexer::{from_first_bracket, outer_parts, split_arguments, unquoted};
@@ -191,6 +192,7 @@ impl Table {
                 None => hidden_columns.push(own),
             }
         }
+        aliases::objection(columns.iter().map(|it| it.name.as_str())).map_or(Ok(()), Err)?;
         columns.sort_by_key(|it| it.position);
         let engine = Engine::parse(&listed.engine_full);
         let family = listed.engine.trim_start_matches("Replicated").trim_start_matches("Shared");

@@ -144,7 +144,7 @@ fn text(value: &str, own: &Type, other: &Type) -> String {
 }
 
 fn array(value: &str, own: &Type, other: &Type, types: Types<'_>) -> String {
-    let (name, items) = (format!("__item{}", types.depth), [own.item(), other.item()]);
+    let (name, items) = (format!("__our_item{}", types.depth), [own.item(), other.item()]);
     let item = argument(&name, types.inner(&items[0], &items[1]));
     if item == name && parsed(&items[0]).kind() != Kind::List {
         return value.to_owned();
@@ -154,7 +154,7 @@ fn array(value: &str, own: &Type, other: &Type, types: Types<'_>) -> String {
 
 /// A sum does not depend on the order of the entries.
 fn map(value: &str, own: &Type, other: &Type, types: Types<'_>) -> String {
-    let names = ["__name", "__entry"].map(|name| format!("{name}{}", types.depth));
+    let names = ["__our_name", "__our_entry"].map(|name| format!("{name}{}", types.depth));
     let each = names.iter().zip(own.arguments.iter().zip(&other.arguments));
     let each = Vec::from_iter(each.map(|(name, (own, other))| argument(name, types.inner(own, other))));
     format!(
@@ -188,13 +188,13 @@ fn json(value: &str, own: &Type, other: &Type) -> String {
     let declared = Vec::from_iter(declared.map(|path| literal(&unquoted(path)))).join(", ");
     // The limits of a nested object follow from those of its column.
     let path_type = if own.text == other.text {
-        "__type"
+        "__our_type"
     } else {
-        r"replaceRegexpAll(__type, '(JSON|Dynamic)\\([^()]*\\)', '\\1')"
+        r"replaceRegexpAll(__our_type, '(JSON|Dynamic)\\([^()]*\\)', '\\1')"
     };
     let paths = format!("JSONAllPathsWithTypes(assumeNotNull({value}))");
     format!(
-        "cityHash64(toJSONString({value}), arraySum((__path, __type) -> if(has(CAST([{declared}], 'Array(String)'), __path), 0, cityHash64(__path, {path_type})), \
+        "cityHash64(toJSONString({value}), arraySum((__our_path, __our_type) -> if(has(CAST([{declared}], 'Array(String)'), __our_path), 0, cityHash64(__our_path, {path_type})), \
          mapKeys({paths}), mapValues({paths})))"
     )
 }

@@ -4,6 +4,7 @@ use crate::diff::{Listed, Storage, has_outer, split};
 use publication_protocol::sql::engine::Engine;
 use publication_protocol::sql::lexer::{Token, spanned};
 use publication_protocol::sql::quoting::{identifier, literal};
+use publication_protocol::sql::walk::parenthesised;
 use serde::Deserialize;
 use std::collections::BTreeSet;
 use std::ops::{Deref, Range};
@@ -135,7 +136,7 @@ impl Object {
         let Some(source) = source.filter(|_| self.create_table_query.starts_with("CREATE DICTIONARY")) else {
             return false;
         };
-        let mut source = tokens[source + 2..].iter().take_while(|it| **it != Token::Symbol(')'));
+        let mut source = parenthesised(&tokens[source + 1..]).unwrap_or_default().iter();
         !source.next().is_some_and(|it| is(it, &["CLICKHOUSE", "NULL"]))
             || source.any(|it| is(it, &["HOST", "PORT", "NAME"]))
     }
@@ -264,6 +265,7 @@ pub(super) mod tests {
             ("Dictionary", dictionary("CLICKHOUSE(TABLE 'host' DB 'd')"), true),
             ("Dictionary", dictionary("CLICKHOUSE(HOST 'old' TABLE 't')"), false),
             ("Dictionary", dictionary("CLICKHOUSE(TABLE 't' USER 'u' PASSWORD '[HIDDEN]')"), false),
+            ("Dictionary", dictionary("CLICKHOUSE(DB currentDatabase() HOST 'old' TABLE 't')"), false),
             ("Dictionary", dictionary("HTTP(URL 'http://x')"), false),
             ("Distributed('old', 'd', 't')", String::new(), false),
         ] {

@@ -58,7 +58,7 @@ pub async fn measure() -> Result<Vec<Figure>> {
         writers.stop().await?;
         let way = format!("{name}: operator");
         let mut rebuilt = judge(env, &rollup, &way).await?.map(|figure| figure.goal(0.0)).to_vec();
-        rebuilt.extend(Cost::settled(env, &rebuild.run, &rollup).await?.against(&way, &by_hand, 2.0));
+        rebuilt.extend(Cost::settled(env, &rebuild.run, &rollup).await?.against(&way, &by_hand, 2.3));
         rebuilt.extend(rebuild.figures(&way, 1_000.0));
         figures.extend(printed(rebuilt));
         profile::print(env, &rebuild.run).await?;

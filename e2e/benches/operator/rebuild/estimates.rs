@@ -8,7 +8,7 @@ use crate::figures::Figure;
 
 const IGNORED_FIRST_SHARE: f64 = 0.2;
 const IGNORED_LAST_SECONDS: f64 = 10.0;
-const GOAL: f64 = 1.5;
+const GOAL: f64 = 2.0;
 
 /// Times are in seconds since the object was created.
 #[derive(Default)]

@@ -8,11 +8,11 @@ use super::cost::{CPU_MS, Run};
 /// A query of the rebuildUser is of the first kind whose pattern it matches.
 const KINDS: [(&str, &str); 7] = [
     ("copy INSERT", "^INSERT"),
-    ("comparison", "AS __left_out|rand[(][)] %"),
-    ("scan", "AS __variant|AS __side"),
-    ("repeat check", "AS __repeats"),
+    ("comparison", "AS __our_left_out|rand[(][)] %"),
+    ("scan", "AS __our_variant|AS __our_side"),
+    ("repeat check", "AS __our_repeats"),
     ("scan", "HAVING"),
-    ("chunk checksum", "sum[(].* AS __hash"),
+    ("chunk checksum", "sum[(].* AS __our_hash"),
     (SYSTEM, "FROM system[.]"),
 ];
 const SYSTEM: &str = "system tables, record";

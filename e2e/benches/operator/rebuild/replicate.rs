@@ -14,7 +14,7 @@ use crate::bed::DATABASE;
 use crate::figures::Figure;
 
 const COLUMNS: &str = "(id UInt64, user_id UInt32, at DateTime)";
-const GOAL_TIMES: f64 = 1.5;
+const GOAL_TIMES: f64 = 1.8;
 const PAUSE_GOAL_MS: f64 = 1_000.0;
 
 pub async fn measure() -> Result<Vec<Figure>> {

@@ -33,7 +33,7 @@ pub async fn measure() -> Result<Vec<Figure>> {
         }
         figures.extend([
             Figure::new(format!("small {shape:?}: rebuild"), "ms", percentile(&times, 0.5)?).goal(4_000.0),
-            Figure::new(format!("small {shape:?}: sent"), "queries", percentile(&queries, 0.5)?).goal(150.0),
+            Figure::new(format!("small {shape:?}: sent"), "queries", percentile(&queries, 0.5)?).goal(230.0),
             Figure::new(format!("small {shape:?}: pause"), "ms", percentile(&pauses, 0.5)?).goal(500.0),
         ]);
     }

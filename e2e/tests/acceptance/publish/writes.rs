@@ -10,6 +10,7 @@ use publication_e2e::Result;
 use publication_e2e::cluster::COLUMNS;
 use publication_e2e::error::Context;
 use publication_e2e::poll::{Seen, eventually};
+use publication_e2e::proxy::{Fault, StatementKind};
 use serde_json::{Value, json};
 
 pub const CASES: &[Case] = &[
@@ -17,6 +18,7 @@ pub const CASES: &[Case] = &[
     case("target_writes_on_one_server", ONE_SERVER, |s| Box::pin(whole_tables(s))),
     case("target_writes_on_another_shard", TWO_BY_TWO, |s| Box::pin(another_shard(s))),
     case("target_writes_to_partitions", 2, |s| Box::pin(partitions(s))),
+    case("target_writes_during_a_slow_count", 2, |s| Box::pin(during_a_slow_count(s))),
     case("target_writes_after_a_rebuild", 2, |s| Box::pin(after_a_rebuild(s))),
 ];
 
@@ -56,6 +58,21 @@ async fn has_ids(s: &Stage, ids: &str) -> Result<()> {
         s.env.cluster.sql_everywhere(&format!("SYSTEM SYNC REPLICA {}.orders", s.database)).await?;
     }
     on_every_replica(s, "SELECT id FROM orders ORDER BY id", ids).await
+}
+
+/// The last check reads the last writes before it counts the candidate's rows, which can take seconds.
+// proves: X-6, D-1
+async fn during_a_slow_count(s: &mut Stage) -> Result<()> {
+    s.platform(refuse).await?;
+    s.tables(true, 5).await?;
+    let count = s.fault(Fault::HoldAnswer, StatementKind::Select).containing("count()) AS rows FROM");
+    let count = s.env.rule(count)?;
+    s.env.publish(&s.publication(5)).await?;
+    count.reached(1, SOON).await?;
+    s.on_first("INSERT INTO {db}.orders (id) SELECT 77 + sleep(0.5)").await?;
+    count.release();
+    s.env.wait_outcome(SPACE, &s.name(), "Failed", SOON).await?;
+    s.everywhere_gives("SELECT count() FROM {db}.orders", "4").await
 }
 
 // proves: X-6

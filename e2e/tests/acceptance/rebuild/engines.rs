@@ -94,7 +94,8 @@ pub async fn without_memory_for_final(s: &mut Stage) -> Result<()> {
         for n in 0..3 {
             trial.sql(&shape.insert("{table}", n)).await?;
         }
-        let no_memory = Rule::new(Fault::Exception(241)).containing(&trial.candidate).containing("__differs");
+        let no_memory =
+            Rule::new(Fault::Exception(241)).containing(&trial.candidate).containing("__our_differs");
         let no_memory = s.env.rule(no_memory.containing("FINAL WHERE _partition_id IN ('all'").lasting())?;
         trial.start(json!({})).await?;
         trial.caught_up().await?;

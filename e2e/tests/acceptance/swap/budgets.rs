@@ -26,7 +26,7 @@ const CROWD: usize = 40;
 const ROWS: u64 = 1_000;
 /// A busy machine answers late, and the operator then asks again. The upkeep also reads now and then. Neither is a cost of the
 /// work, so it is measured again.
-const ATTEMPTS: usize = 1;
+const ATTEMPTS: usize = 4;
 
 /// What all replicas together are sent for one object.
 #[derive(Debug, Clone, Copy)]
@@ -52,7 +52,6 @@ async fn within(
             clauses: records.iter().map(clauses).sum::<usize>().div_ceil(objects),
         };
         eprintln!("{cost:?}");
-        std::fs::write(format!("/tmp/log/trace{}", budget.queries), String::from_iter(records.iter().map(outline))).unwrap(); // TEMP
         if cost.queries <= budget.queries && cost.clauses <= budget.clauses {
             return Ok(());
         }

@@ -4,8 +4,9 @@ use crate::rebuild::chunks::chunk::scaled;
 
 /// A rate is measured over one to two such periods, or else over the last statements.
 const PERIOD_MS: u64 = 60_000;
-/// The first statement of a step gives a rate once it has run this long.
-const FIRST_RATE_MS: u64 = 5_000;
+/// A shorter time is mostly the overhead of the statements, and gives no rate.
+const RATE_MS_MIN: u64 = 2_000;
+const MINUTE_NANOSECONDS: u64 = 60_000_000_000;
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -15,8 +16,18 @@ pub struct Progress {
     pub comparison: Meter,
     /// The copy has caught up.
     pub(super) is_comparing: bool,
-    /// Until it has a rate of its own, the comparison is taken to read so many rows in the time in which one is copied.
-    pub(super) compared_per_copied: u64,
+    /// Until the comparison has a rate of its own, it is taken to cost this much.
+    pub(super) comparison_cost: Option<RowCost>,
+    /// It stands in for that while the spec limits the rate.
+    pub(super) throttled_cost: Option<RowCost>,
+    pub(super) is_sampled: bool,
+}
+
+/// The time that the comparison takes for one row of either table: this long, and this share of the time that the copy takes for a row.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct RowCost {
+    pub(super) nanoseconds: u64,
+    pub(super) per_mille_of_copy: u64,
 }
 
 /// The rows of one step.
@@ -49,16 +60,27 @@ impl Progress {
         }
     }
 
-    /// There is no estimate until some step has a rate.
+    /// There is no estimate until each step that is left has a rate or a measured cost.
     pub fn seconds_left(&self) -> Option<u64> {
-        let copied = self.copy.rows_per_minute.or(self.scan.rows_per_minute);
-        let compared = copied.map(|it| it.saturating_mul(self.compared_per_copied));
-        let copy = if self.is_comparing { 0 } else { self.copy.seconds_at(copied)? };
-        Some(self.scan.seconds_at(copied)? + copy + self.comparison.seconds_at(compared)?)
+        let copy = if self.is_comparing { 0 } else { self.copy.seconds_at(None)? };
+        Some(
+            self.scan.seconds_at(None)?
+                + copy
+                + self.comparison.seconds_at(self.expected_comparison_rate())?,
+        )
+    }
+
+    fn expected_comparison_rate(&self) -> Option<u64> {
+        let RowCost { nanoseconds, per_mille_of_copy } = self.throttled_cost.or(self.comparison_cost)?;
+        let of_copy =
+            scaled(MINUTE_NANOSECONDS, per_mille_of_copy, self.copy.rows_per_minute?.saturating_mul(1_000));
+        Some(MINUTE_NANOSECONDS / (nanoseconds + of_copy).max(1)).filter(|rate| *rate > 0)
     }
 
     /// Counts in the rows that the running statements have written or read, this long after the last update.
     pub(super) fn add_running(&mut self, written: u64, read: u64, elapsed_ms: u64) {
+        // A running query of the comparison reports its rows late, so a sample tells its rate better.
+        let has_cost = self.is_comparing && self.expected_comparison_rate().is_some();
         let (meter, rows) = if self.scan.left() > 0 {
             (&mut self.scan, read)
         } else if self.is_comparing {
@@ -68,7 +90,7 @@ impl Progress {
         };
         // The step is not over until its statement is.
         let done = meter.done + rows.min(meter.left().saturating_sub(1));
-        if meter.rows_per_minute.is_none() && elapsed_ms > FIRST_RATE_MS {
+        if meter.rows_per_minute.is_none() && !has_cost {
             meter.update(done, meter.total, meter.updated_ms + elapsed_ms);
         }
         meter.done = done;
@@ -81,7 +103,10 @@ impl Meter {
         let now = Point { done, at_ms: now_ms };
         match self.since {
             Some([first, second]) if done > self.done => {
-                self.rows_per_minute = Some(scaled(done - first.done, 60_000, now_ms - first.at_ms).max(1));
+                if now_ms >= first.at_ms + RATE_MS_MIN {
+                    self.rows_per_minute =
+                        Some(scaled(done - first.done, 60_000, now_ms - first.at_ms).max(1));
+                }
                 if now_ms > second.at_ms + PERIOD_MS {
                     self.since = Some([second, now]);
                 }
@@ -119,13 +144,28 @@ mod tests {
 
     #[test]
     fn the_time_left_forgets_a_fast_start_and_includes_the_comparison() {
-        let mut progress = Progress { compared_per_copied: 10, ..Progress::default() };
+        let mut progress = Progress::default();
         progress.comparison.total = 20_000;
         progress.copy.update(0, 10_000, 0);
         assert_eq!(progress.seconds_left(), None);
         for second in 1..=200 {
             progress.copy.update(5_000 + 10 * second, 10_000, 1_000 * second);
         }
-        assert_eq!((progress.copy.seconds_left(), progress.seconds_left()), (Some(300), Some(500)));
+        assert_eq!((progress.copy.seconds_left(), progress.seconds_left()), (Some(300), None));
+        progress.comparison_cost = Some(RowCost { nanoseconds: 5_000_000, per_mille_of_copy: 50 });
+        assert_eq!(progress.seconds_left(), Some(500));
+    }
+
+    #[test]
+    fn neither_a_scan_nor_one_short_chunk_gives_a_time_left() {
+        let mut progress = Progress { comparison_cost: Some(RowCost::default()), ..Progress::default() };
+        progress.copy.update(0, 10_000, 0);
+        progress.scan.update(0, 10_000, 0);
+        progress.scan.update(10_000, 10_000, 9_000);
+        progress.copy.resume(9_000);
+        progress.copy.update(100, 10_000, 9_050);
+        assert_eq!(progress.seconds_left(), None);
+        progress.copy.update(1_000, 10_000, 11_000);
+        assert_eq!(progress.seconds_left(), Some(18));
     }
 }

@@ -12,6 +12,8 @@ use crate::record::rebuild::{Group, Origin, Rebuild};
 use crate::sql::parse::TableName;
 use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
+use futures_util::FutureExt;
+use futures_util::future::join;
 use std::collections::BTreeMap;
 
 /// A writer counts for this long after its last insert.
@@ -32,6 +34,8 @@ pub(super) async fn flush(port: &impl QueryLog) -> Result<(), Finding> {
 #[derive(Debug, Clone, Default)]
 pub(super) struct SurveyedLogs {
     tables: Vec<TableName>,
+    /// At the last survey, some server logged no queries.
+    is_off: bool,
     until_seconds: u64,
     writers: Vec<(Writer, Seen)>,
     /// When the target of a backfill was created on each server.
@@ -48,13 +52,29 @@ impl SurveyedLogs {
     ) -> Result<Option<Vec<Writer>>, Finding> {
         flush(port).await?;
         let oldest = now_seconds.saturating_sub(WRITER_SECONDS);
-        if !port.logs_queries(oldest * 1_000).await? {
-            *self = Self::default();
+        if self.tables != tables {
+            *self = Self { tables, is_off: self.is_off, ..Self::default() };
+        }
+        // Both reads share a request, unless the second is bound to fail.
+        let (is_on, read) = match self.is_off {
+            false => {
+                join(port.logs_queries(oldest * 1_000), self.read(port, oldest, now_seconds).map(Some)).await
+            }
+            true => (port.logs_queries(oldest * 1_000).await, None),
+        };
+        if !is_on? {
+            *self = Self { is_off: true, ..Self::default() };
             return Ok(None);
         }
-        if self.tables != tables {
-            *self = Self { tables, ..Self::default() };
+        self.is_off = false;
+        match read {
+            Some(read) => read?,
+            None => self.read(port, oldest, now_seconds).await?,
         }
+        Ok(Some(self.writers.iter().map(|(writer, seen)| Writer { seen: *seen, ..writer.clone() }).collect()))
+    }
+
+    async fn read(&mut self, port: &impl QueryLog, oldest: u64, now_seconds: u64) -> Result<(), Finding> {
         let (mut from, mut span) =
             (oldest.max(self.until_seconds.saturating_sub(OVERLAP_SECONDS)), WRITER_SECONDS);
         loop {
@@ -72,12 +92,7 @@ impl SurveyedLogs {
             from = until.unwrap_or(now_seconds);
             self.until_seconds = from;
             if until.is_none() {
-                return Ok(Some(
-                    self.writers
-                        .iter()
-                        .map(|(writer, seen)| Writer { seen: *seen, ..writer.clone() })
-                        .collect(),
-                ));
+                return Ok(());
             }
         }
     }

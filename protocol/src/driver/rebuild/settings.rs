@@ -10,6 +10,7 @@ use crate::observation::rebuild::{Server, Table};
 use crate::rebuild::writers::workload::Workload;
 use crate::record::rebuild::Rate;
 use crate::sql::marks::Mark;
+use crate::sql::parse::TableName;
 use crate::types::limits::DISPATCH_PERMIT_MS_MAX;
 
 /// How long an ALTER without an answer is expected to arrive.
@@ -47,22 +48,32 @@ pub(super) async fn set(
     alter(run, changes).await.map(|()| true)
 }
 
-/// Sends the changes side by side. In a `Replicated` database only the first for each name is sent, and the log does the rest.
+/// Sends the changes side by side, and resets the settings of one table together. In a `Replicated` database only the first server's
+/// statement for each name is sent, and the log does the rest.
 pub(super) async fn alter(run: &mut Run<'_, impl Statements>, changes: Vec<Change<'_>>) -> Step<()> {
-    let mut sent: Vec<Change<'_>> = Vec::new();
-    for change in changes {
-        let is_same = |other: &Change<'_>| other.table.name == change.table.name && other.mark == change.mark;
-        if !(change.table.in_replicated_database && sent.iter().any(is_same)) {
-            sent.push(change);
+    let mut alters: Vec<(&Server, &Table, Statement)> = Vec::new();
+    let mut seen: Vec<(&TableName, Mark)> = Vec::new();
+    for Change { server, table, mark, value } in changes {
+        if table.in_replicated_database && seen.contains(&(&table.name, mark)) {
+            continue;
+        }
+        seen.push((&table.name, mark));
+        let resets = alters.iter_mut().find_map(|(its, of, statement)| match statement {
+            Statement::Reset { marks, .. } if its.uuid == server.uuid && of.name == table.name => Some(marks),
+            _ => None,
+        });
+        let name = table.name.clone();
+        match (value, resets) {
+            (Some(value), _) => alters.push((server, table, Statement::Set { table: name, mark, value })),
+            (None, Some(marks)) => marks.push(mark),
+            (None, None) => alters.push((server, table, Statement::Reset { table: name, marks: vec![mark] })),
         }
     }
-    let statements = sent.iter().map(|Change { server, table, mark, value }| {
-        let set = Statement::Set { table: table.name.clone(), mark: *mark, value: value.clone() };
-        run.journal.order(&server.uuid, set)
-    });
-    let orders = statements.collect();
+    let orders =
+        alters.iter().map(|(server, _, statement)| run.journal.order(&server.uuid, statement.clone()));
+    let orders = orders.collect();
     let outcomes = send(run, orders).await?;
-    for (Change { server, table, .. }, outcome) in sent.iter().zip(outcomes) {
+    for ((server, table, _), outcome) in alters.iter().zip(outcomes) {
         done(&format!("ALTER TABLE {} MODIFY SETTING", table.name.table), &server.label, outcome)?;
     }
     Ok(())

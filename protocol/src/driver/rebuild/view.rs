@@ -1,12 +1,13 @@
 //! What a pass tells the controller, which turns it into the status.
 
 use super::progress::Progress;
-use crate::observation::rebuild::{Both, TableSnapshot};
+use crate::observation::rebuild::Both;
 use crate::rebuild::chunks::chunk::scaled;
 use crate::rebuild::space::storage::Forecast;
 use crate::record::rebuild::Rebuild;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
+use crate::types::identity::ServerUuid;
 use crate::types::rule::Rule;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -72,18 +73,16 @@ impl View {
         Some(Rule::Y3.waits(ErrorCode::CandidateNotConverged, message))
     }
 
-    /// Counts in what the open statements have done in this time.
-    pub fn add_running(&mut self, snapshot: &TableSnapshot, elapsed: Duration) {
+    /// Counts in what the open statements have done in this time. `running` has their rows on each server, by query id.
+    pub fn add_running(&mut self, running: &BTreeMap<ServerUuid, BTreeMap<String, u64>>, elapsed: Duration) {
         let open =
             self.record.iter().flat_map(|record| &record.groups).filter_map(|group| group.open.as_ref());
-        let written = open.filter_map(|open| {
-            snapshot.servers.iter().find(|it| it.uuid == open.server)?.running.get(&open.query_id)
-        });
+        let written = open.filter_map(|open| running.get(&open.server)?.get(&open.query_id));
         let rows = written.sum::<u64>().min(self.rows_left);
         let bytes = scaled(self.bytes_left, rows, self.rows_left);
         (self.rows_copied, self.rows_left) = (self.rows_copied + rows, self.rows_left - rows);
         self.bytes_left -= bytes;
-        let read = snapshot.servers.iter().flat_map(|it| it.running.values()).sum();
+        let read = running.values().flat_map(BTreeMap::values).sum();
         self.progress.add_running(rows, read, elapsed.as_millis().try_into().unwrap_or(0));
     }
 }

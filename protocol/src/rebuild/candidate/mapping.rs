@@ -48,6 +48,12 @@ impl Inserted {
         self.value() == identifier(&self.column.name)
     }
 
+    /// Whether it is a `JSON` column that is copied as it is.
+    pub fn is_unchanged_json(&self) -> bool {
+        let data_type = &self.column.data_type;
+        self.is_unchanged() && (data_type == "JSON" || data_type.starts_with("JSON("))
+    }
+
     /// Whether the column's type changes, and has values with types of their own before and after.
     pub(crate) fn may_retype_values(&self) -> bool {
         let Source::Namesake { data_type: old } = &self.source else { return false };

@@ -17,6 +17,7 @@ const UNORDERED: [&str; 7] = ["min", "max", "uniq", "uniqexact", "groupbitand", 
 /// Each of these is one bit of a revision.
 const ITEMS_REVISION: u32 = 2;
 const TYPES_REVISION: u32 = 4;
+const JSON_REVISION: u32 = 8;
 const HOUR_SECONDS: u64 = 3_600;
 /// The comparison groups rows by the hour of their TTL deadline, counted from the start of the rebuild. This last hour also takes all
 /// rows that expire later or never, and they are always compared.
@@ -44,6 +45,9 @@ pub struct Criteria {
     /// A `JSON` or `Dynamic` column gets another such type, so its checksum covers the types of its values. Up to release 0.1.6 it
     /// covered only their text.
     pub hashes_types: bool,
+    /// A `JSON` column keeps its type, so its checksum takes the values as GROUP BY does, and need not print them. The result may
+    /// differ between versions of the server.
+    pub hashes_json_values: bool,
     /// The new table's sorting key and partition key, as SQL over each table. The new table merges the rows that agree in these values.
     pub identity: Both<Vec<String>>,
     /// The target's partition key, as far as the candidate has its columns.
@@ -137,6 +141,7 @@ impl Criteria {
             is_corrected: has_floats || has_only_sums || !expiry.new.is_empty(),
             hashes_items: new.columns.iter().any(has_items),
             hashes_types: mapping.inserted.iter().any(Inserted::may_retype_values),
+            hashes_json_values: false,
             may_join,
             has_only_sums,
             expiry,
@@ -161,12 +166,14 @@ impl Criteria {
         u32::from(self.is_corrected)
             + u32::from(self.hashes_items) * ITEMS_REVISION
             + u32::from(self.hashes_types) * TYPES_REVISION
+            + u32::from(self.hashes_json_values) * JSON_REVISION
     }
 
     /// Changes to the formula of a stored checksum. It is false if this release does not have that formula.
     pub(crate) fn follow_revision(&mut self, stored: u32) -> bool {
         self.hashes_items = stored & ITEMS_REVISION != 0;
         self.hashes_types = stored & TYPES_REVISION != 0;
+        self.hashes_json_values = stored & JSON_REVISION != 0;
         self.revision() == stored
     }
 
@@ -313,7 +320,8 @@ mod tests {
             (1, Some((false, false))),
             (3, Some((true, false))),
             (7, Some((true, true))),
-            (9, None),
+            (11, Some((true, false))),
+            (17, None),
         ] {
             let mut criteria = Criteria {
                 is_corrected: true,

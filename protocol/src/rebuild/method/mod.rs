@@ -112,6 +112,11 @@ impl Method {
         self.threads = threads;
         self.newer_settings.clone_from(newer_settings);
         self.skips_deleted_rows = servers.iter().any(|it| line(&it.version) < Some((25, 8)));
+        // Older servers take the paths in the order in which a part stores them.
+        let has_one_version = servers.windows(2).all(|two| two[0].version == two[1].version);
+        self.criteria.hashes_json_values = has_one_version
+            && !self.skips_deleted_rows
+            && self.mapping.inserted.iter().any(Inserted::is_unchanged_json);
         self.views_mut().iter_mut().for_each(|view| view.adapt_to(servers, newer_settings, threads));
         if let Pass::Staying { after } = &mut self.pass {
             after.adapt_to(servers, newer_settings, threads);

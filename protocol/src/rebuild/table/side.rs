@@ -5,6 +5,7 @@ use super::column::Column;
 use super::expression::{bare, names, reads};
 use crate::admission::preflight::versions::line;
 use crate::observation::rebuild::Table;
+use crate::sql::aliases;
 use crate::sql::marks::settings;
 use crate::sql::parse::{TableName, Token, render, table_elements, tokenize};
 use crate::sql::quoting::identifier;
@@ -103,6 +104,9 @@ impl Side {
             return Err(refused(
                 "the server hides its definition; grant SHOW COLUMNS on it to the operator's user",
             ));
+        }
+        if let Some(why) = aliases::objection(structure.columns.iter().map(|it| it.name.as_str())) {
+            return Err(refused(&why));
         }
         let changes = "changes values over time, so no two tables can be compared; remove that TTL with ALTER TABLE until the rebuild has ended";
         let has = |tokens: &[Token], word: &str| tokens.contains(&Token::Word(word.into()));

@@ -25,9 +25,9 @@ pub(super) fn place() -> String {
 pub(crate) fn late_rows(old: &TableName, first_blocks: &Ends) -> String {
     let each = first_blocks
         .iter()
-        .map(|(id, block)| format!("(_partition_id = {} AND __block >= {block})", literal(id)));
+        .map(|(id, block)| format!("(_partition_id = {} AND __our_block >= {block})", literal(id)));
     format!(
-        "WITH greatest({FIRST_BLOCK}, least(_block_number, {LAST_BLOCK})) AS __block SELECT * FROM {} WHERE {}",
+        "WITH greatest({FIRST_BLOCK}, least(_block_number, {LAST_BLOCK})) AS __our_block SELECT * FROM {} WHERE {}",
         table(old),
         Vec::from_iter(each).join(" OR ")
     )

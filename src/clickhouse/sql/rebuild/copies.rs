@@ -86,13 +86,13 @@ pub(in crate::clickhouse) fn overlaps(
     let days = if days.is_empty() { "0".to_owned() } else { format!("sum({})", of_columns(days)) };
     let by_index = if key.is_empty() { "1".to_owned() } else { is_sampled(&key.join(", ")) };
     let of_each_copy = format!(
-        "SELECT _shard_num AS __copy, {row} AS __row, {totals} AS __totals, ({count}, {days}) AS __count FROM {copies} WHERE {by_index} AND {} GROUP BY __copy, __row",
+        "SELECT _shard_num AS __our_copy, {row} AS __our_row, {totals} AS __our_totals, ({count}, {days}) AS __our_count FROM {copies} WHERE {by_index} AND {} GROUP BY __our_copy, __our_row",
         is_sampled(&row)
     );
     Sql(format!(
-        "SELECT toUInt64(__on), sum(__own.1), sumIf(__own.1, length(__counts) > 1), sumIf(__own.1, countEqual(__counts, __own) > 1) \
-         FROM (SELECT groupArray(__copy) AS __copies, groupArray(__count) AS __counts FROM ({of_each_copy}) GROUP BY __row, __totals, {}) \
-         ARRAY JOIN __copies AS __on, __counts AS __own GROUP BY __on",
-        shard_of(all, "__copy")
+        "SELECT toUInt64(__our_on), sum(__our_own.1), sumIf(__our_own.1, length(__our_counts) > 1), sumIf(__our_own.1, countEqual(__our_counts, __our_own) > 1) \
+         FROM (SELECT groupArray(__our_copy) AS __our_copies, groupArray(__our_count) AS __our_counts FROM ({of_each_copy}) GROUP BY __our_row, __our_totals, {}) \
+         ARRAY JOIN __our_copies AS __our_on, __our_counts AS __our_own GROUP BY __our_on",
+        shard_of(all, "__our_copy")
     ))
 }

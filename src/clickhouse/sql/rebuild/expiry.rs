@@ -36,8 +36,8 @@ pub(in crate::clickhouse) fn expired(method: &Method, by_seconds: u64) -> Sql {
     let rules = &method.criteria.own_expiry;
     let old = deadline(&rules.old, by_seconds);
     Sql(format!(
-        "SELECT CAST(_part, 'String') AS __part, __rows, CAST(__first, 'UInt64') AS __deadline FROM \
-         (SELECT _part, count() AS __rows, min({old}) AS __first FROM {} WHERE ({}) AND ({}) AND {} GROUP BY _part)",
+        "SELECT CAST(_part, 'String') AS __our_part, __our_rows, CAST(__our_first, 'UInt64') AS __our_deadline FROM \
+         (SELECT _part, count() AS __our_rows, min({old}) AS __our_first FROM {} WHERE ({}) AND ({}) AND {} GROUP BY _part)",
         table(&method.mapping.old.name),
         any_has_ended(&rules.old, by_seconds),
         any_has_ended(&rules.new, by_seconds),
@@ -47,7 +47,7 @@ pub(in crate::clickhouse) fn expired(method: &Method, by_seconds: u64) -> Sql {
 
 pub(in crate::clickhouse) fn outlived(method: &Method, now_seconds: u64) -> Sql {
     Sql(format!(
-        "SELECT DISTINCT CAST({}, 'String') AS __partition FROM {} WHERE {}",
+        "SELECT DISTINCT CAST({}, 'String') AS __our_partition FROM {} WHERE {}",
         method.old_partition.as_deref().unwrap_or("''"),
         table(&method.mapping.new.name),
         any_has_ended(&method.criteria.target_expiry, now_seconds),

@@ -1,7 +1,7 @@
 //! Builds the hash of a row, which is the same in both tables (Y-5, Y-15).
 
 use crate::clickhouse::sql::{hashable, identifier, literal};
-use crate::clickhouse::value_types::inner_types;
+use crate::clickhouse::value_types::{has_nested_types, inner_types};
 use publication_protocol::observation::rebuild::Both;
 use publication_protocol::rebuild::candidate::mapping::{Inserted, Source};
 use publication_protocol::rebuild::method::Method;
@@ -25,7 +25,10 @@ fn of_row<'a>(method: &Method, columns: impl Iterator<Item = &'a Inserted>, of_c
     for inserted in columns.filter(|it| it.column.has_stable_value()) {
         let (name, data_type) = (identifier(&inserted.column.name), &inserted.column.data_type);
         let value = if of_candidate { name.clone() } else { inserted.value() };
-        arguments.push(argument(&value, data_type, method.criteria.hashes_items));
+        arguments.push(match method.criteria.hashes_json_values && inserted.is_unchanged_json() {
+            true => json_values(&value),
+            false => argument(&value, data_type, method.criteria.hashes_items),
+        });
         if method.criteria.hashes_types
             && let Source::Namesake { data_type: old } = &inserted.source
             && let Some(types) = inner_types(Both { old: &name, new: &name }, Both { old, new: data_type })
@@ -34,6 +37,15 @@ fn of_row<'a>(method: &Method, columns: impl Iterator<Item = &'a Inserted>, of_c
         }
     }
     hash(&arguments)
+}
+
+/// The state of `uniqExact` is a hash of the sorted paths with their types and values, and costs a fraction of the text. Objects
+/// inside an array are not sorted in it, so a value that has any is printed.
+fn json_values(json: &str) -> String {
+    format!(
+        "if({}, toString({json}), toString(initializeAggregation('uniqExactState', {json})))",
+        has_nested_types(json)
+    )
 }
 
 /// Hashes only the columns in which two rows must agree to count as the same. The proof of a chunk covers the others too.
@@ -49,7 +61,7 @@ pub(super) fn by_column(method: &Method, of_candidate: bool, rows: &str) -> Stri
         format!("({}, sum({hash}))", literal(&it.column.name))
     });
     format!(
-        "SELECT __sum.1 AS __column, __sum.2 AS __hash FROM (SELECT [{}] AS __sums FROM {rows}) ARRAY JOIN __sums AS __sum",
+        "SELECT __our_sum.1 AS __our_column, __our_sum.2 AS __our_hash FROM (SELECT [{}] AS __our_sums FROM {rows}) ARRAY JOIN __our_sums AS __our_sum",
         Vec::from_iter(each).join(", ")
     )
 }
@@ -98,7 +110,7 @@ fn argument(value: &str, data_type: &str, hashes_items: bool) -> String {
         return hashable(&format!("finalizeAggregation({value})"), "");
     }
     // Each level of lambdas needs its own names, and an inner type has a shorter text.
-    let [key, item] = ["__key", "__item"].map(|name| format!("{name}{}", data_type.text.len()));
+    let [key, item] = ["__our_key", "__our_item"].map(|name| format!("{name}{}", data_type.text.len()));
     let value = match (data_type.name.as_str(), data_type.arguments.as_slice()) {
         ("Map", [keys, items]) if hashes_items => format!(
             "arraySum(arrayMap(({key}, {item}) -> cityHash64({}, {}), mapKeys({value}), mapValues({value})))",
@@ -128,7 +140,7 @@ mod tests {
         });
         assert_eq!(
             of_columns(&columns),
-            "CAST(cityHash64(toString(tuple(arraySort(arrayMap(__item18 -> toString(__item18), \
+            "CAST(cityHash64(toString(tuple(arraySort(arrayMap(__our_item18 -> toString(__our_item18), \
              arrayZip(mapKeys(`c`), mapValues(`c`)))))), toString(tuple(`c`)), \
              toString(tuple(`c`)), ifNull(cityHash64(`c`), 1)), 'UInt64')"
         );

@@ -42,8 +42,8 @@ pub(in crate::clickhouse) fn lost(
     let (in_the_partitions, end) =
         across.map_or((partitions(ranges), end), |it| ("1".to_owned(), end_of_partition(&it.ends, "")));
     let old = format!(
-        "SELECT tuple({}) AS __key, 'old' AS __side, CAST(max(_partition_id), 'String') AS __from, min({LAST_BLOCK} < {end}) AS __is_settled{} \
-         FROM {} WHERE _partition_id NOT IN ({}) AND NOT {} AND {in_the_partitions} AND {} GROUP BY __key",
+        "SELECT tuple({}) AS __our_key, 'old' AS __our_side, CAST(max(_partition_id), 'String') AS __our_from, min({LAST_BLOCK} < {end}) AS __our_is_settled{} \
+         FROM {} WHERE _partition_id NOT IN ({}) AND NOT {} AND {in_the_partitions} AND {} GROUP BY __our_key",
         key.old,
         totals(history, |it| &it.value.old),
         tables.old,
@@ -53,7 +53,7 @@ pub(in crate::clickhouse) fn lost(
     );
     let other = |side: &str, own_key: &str, totals: String, from: String| {
         format!(
-            "SELECT tuple({own_key}) AS __key, '{side}' AS __side, '' AS __from, 1 AS __is_settled{totals} FROM {from} AND {} GROUP BY __key",
+            "SELECT tuple({own_key}) AS __our_key, '{side}' AS __our_side, '' AS __our_from, 1 AS __our_is_settled{totals} FROM {from} AND {} GROUP BY __our_key",
             rows.has_key(own_key, &key.old)
         )
     };
@@ -75,8 +75,8 @@ pub(in crate::clickhouse) fn lost(
         ));
     }
     Sql(format!(
-        "SELECT __partition, toUInt64(__loss - 1) AS __cause FROM (SELECT max(__from) AS __partition, indexOf([{}], 1) AS __loss \
-         FROM ({}) GROUP BY __key HAVING __partition != '' AND __loss > 0) GROUP BY __partition, __loss LIMIT 9000",
+        "SELECT __our_partition, toUInt64(__our_loss - 1) AS __our_cause FROM (SELECT max(__our_from) AS __our_partition, indexOf([{}], 1) AS __our_loss \
+         FROM ({}) GROUP BY __our_key HAVING __our_partition != '' AND __our_loss > 0) GROUP BY __our_partition, __our_loss LIMIT 9000",
         Loss::ALL.map(|loss| has_lost(history, loss)).join(", "),
         sides.join(" UNION ALL "),
     ))
@@ -84,7 +84,7 @@ pub(in crate::clickhouse) fn lost(
 
 fn totals(history: &History, value: fn(&Total) -> &str) -> String {
     let each = history.totals.iter().enumerate();
-    Vec::from_iter(each.map(|(at, it)| format!(", toFloat64(ifNull({}, 0)) AS __total{at}", value(it))))
+    Vec::from_iter(each.map(|(at, it)| format!(", toFloat64(ifNull({}, 0)) AS __our_total{at}", value(it))))
         .concat()
 }
 
@@ -93,16 +93,16 @@ fn has_lost(history: &History, loss: Loss) -> String {
     let mut has_values = vec![(!history.drops_zeros).to_string()];
     let mut shrunk = vec!["0".to_owned()];
     for (at, Total { error, .. }) in history.totals.iter().enumerate() {
-        let Both { old, new } =
-            Both { old: "old", new: "new" }.map(|side| format!("sumIf(__total{at}, __side = '{side}')"));
+        let Both { old, new } = Both { old: "old", new: "new" }
+            .map(|side| format!("sumIf(__our_total{at}, __our_side = '{side}')"));
         has_values.push(format!("{old} != 0"));
         shrunk.push(format!("{new} < {old} - abs({old}) * {error} / 1e6"));
     }
     match loss {
-        Loss::Expiring => "max(__side = 'expiring')".to_owned(),
+        Loss::Expiring => "max(__our_side = 'expiring')".to_owned(),
         Loss::Missing => {
-            format!("min(__is_settled) AND NOT max(__side = 'new') AND ({})", has_values.join(" OR "))
+            format!("min(__our_is_settled) AND NOT max(__our_side = 'new') AND ({})", has_values.join(" OR "))
         }
-        Loss::Shrunk => format!("min(__is_settled) AND ({})", shrunk.join(" OR ")),
+        Loss::Shrunk => format!("min(__our_is_settled) AND ({})", shrunk.join(" OR ")),
     }
 }

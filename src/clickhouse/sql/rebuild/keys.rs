@@ -26,7 +26,9 @@ pub(super) fn scan(method: &Method, scan: &Scan, ranges: &Ranges, ends: &ByShard
 pub(in crate::clickhouse) fn listing(method: &Method, scan: &Scan) -> Option<String> {
     method.pools_rows().then(|| {
         let (faults, settings) = faults(method, scan, &Ranges::new(), &ByShard::new(), &Keys::all(), "1");
-        format!("SELECT __key AS split_key, groupArray(__by) AS split_between FROM {faults}{settings}")
+        format!(
+            "SELECT __our_key AS split_key, groupArray(__our_by) AS split_between FROM {faults}{settings}"
+        )
     })
 }
 
@@ -79,13 +81,17 @@ pub(super) fn faults(
                 old: format!("({}, 0, {})", version.old, old_hash(method)),
                 new: format!("({}, 0, {})", version.new, new_hash(method)),
             };
-            faulty(&rows.with_candidate(copied, key, &[], &value), &is_tied("__value"), "max(__variant)")
+            faulty(
+                &rows.with_candidate(copied, key, &[], &value),
+                &is_tied("__our_value"),
+                "max(__our_variant)",
+            )
         }
         Scan::Hidden { tombstone } => format!("{} AND {tombstone} != 0", rows.new_rows),
         // Each row of a MergeTree is a variant of its own, and a server groups hashes much faster than tuples.
         Scan::Joined { identity } if !method.mapping.old.merges_rows() && !method.has_nullable_key() => {
             format!(
-                "(SELECT count() AS __variant FROM ({}) GROUP BY sipHash128(__key)) WHERE __variant > 1",
+                "(SELECT count() AS __our_variant FROM ({}) GROUP BY sipHash128(__our_key)) WHERE __our_variant > 1",
                 rows.of_target(ends, identity, "0")
             )
         }
@@ -93,24 +99,26 @@ pub(super) fn faults(
         Scan::Tied { identity, version } => {
             let rank = arrives_last(method).map_or(version.clone(), |last| format!("({version}, {last})"));
             let value = format!("({rank}, {place}, {})", compared_hash(method, false));
-            faulty(&rows.of_target(ends, identity, &value), "max(__value)", &is_tied("__variant"))
+            faulty(&rows.of_target(ends, identity, &value), "max(__our_value)", &is_tied("__our_variant"))
         }
         Scan::Overflows { identity, sums } => {
             let each = || (1_usize..).zip(sums);
             let values = Vec::from_iter(sums.iter().map(|it| it.argument.as_str())).join(", ");
-            let of_a_variant = each().map(|(at, it)| format!("{}WithOverflow(__value.{at})", it.function));
+            let of_a_variant =
+                each().map(|(at, it)| format!("{}WithOverflow(__our_value.{at})", it.function));
             faulty(
                 &rows.of_target(ends, identity, &format!("tuple({values})")),
                 &format!("tuple({})", Vec::from_iter(of_a_variant).join(", ")),
-                &Vec::from_iter(each().map(|(at, it)| wraps(it, &format!("__variant.{at}")))).join(" OR "),
+                &Vec::from_iter(each().map(|(at, it)| wraps(it, &format!("__our_variant.{at}"))))
+                    .join(" OR "),
             )
         }
         Scan::Unchained { identity, sign, values } => {
             let (state, stays) = (of_columns(values), belongs_to(method, "_shard_num"));
             // A shard's first row may cancel a state, and its last row may leave one. The hash 0 stands for none.
-            let stays_cancels_leaves = "(any(__value.4), argMin(if(__value.2 < 0, __value.3, 0), __value.1), argMax(if(__value.2 > 0, __value.3, 0), __value.1))";
-            let is_chained = "countIf(NOT __variant.1) = 1 AND sumIf(__variant.2, NOT __variant.1) = 0 \
-                AND sumIf(__variant.3, NOT __variant.1) = sumIf(__variant.2, __variant.1)";
+            let stays_cancels_leaves = "(any(__our_value.4), argMin(if(__our_value.2 < 0, __our_value.3, 0), __our_value.1), argMax(if(__our_value.2 > 0, __our_value.3, 0), __our_value.1))";
+            let is_chained = "countIf(NOT __our_variant.1) = 1 AND sumIf(__our_variant.2, NOT __our_variant.1) = 0 \
+                AND sumIf(__our_variant.3, NOT __our_variant.1) = sumIf(__our_variant.2, __our_variant.1)";
             faulty(
                 &rows.of_target(ends, identity, &format!("({place}, {sign}, {state}, {stays})")),
                 stays_cancels_leaves,
@@ -127,11 +135,14 @@ pub(super) fn faults(
                 old: format!("({}, (1, {place}))", sign.old),
                 new: format!("({}, (0, toUInt128(0)))", sign.new),
             };
-            let last_state_and_balance = "(maxIf(__value.2, __value.1 > 0), sum(__value.1))";
-            let several_stay =
-                if *keeps_twins { "sum(abs(__variant.2)) > 1" } else { "countIf(__variant.2 != 0) > 1" };
+            let last_state_and_balance = "(maxIf(__our_value.2, __our_value.1 > 0), sum(__our_value.1))";
+            let several_stay = if *keeps_twins {
+                "sum(abs(__our_variant.2)) > 1"
+            } else {
+                "countIf(__our_variant.2 != 0) > 1"
+            };
             // A cancelling row that has the values of the next state would cancel that, instead of the earlier one.
-            let an_earlier_stays = "max(__variant.2) > 0 AND max(__variant).2 <= 0";
+            let an_earlier_stays = "max(__our_variant.2) > 0 AND max(__our_variant).2 <= 0";
             faulty(
                 &rows.with_candidate(copied, key, elements, &value),
                 last_state_and_balance,
@@ -154,9 +165,8 @@ pub(super) fn faults(
                     new_hash(method)
                 ),
             };
-            let differs =
-                "argMax(__value.4, (__value.1, __value.3)) != argMax(__value.4, (__value.2, __value.3))";
-            faulty(&rows.with_candidate(copied, key, &[], &value), differs, "max(__variant)")
+            let differs = "argMax(__our_value.4, (__our_value.1, __our_value.3)) != argMax(__our_value.4, (__our_value.2, __our_value.3))";
+            faulty(&rows.with_candidate(copied, key, &[], &value), differs, "max(__our_variant)")
         }
     };
     (query, settings)
@@ -175,7 +185,7 @@ fn is_tied(row: &str) -> String {
 /// `variant` aggregates the values of one variant, and `fault` the results of one key.
 pub(super) fn faulty(rows: &str, variant: &str, fault: &str) -> String {
     format!(
-        "(SELECT __key, __by, {variant} AS __variant FROM ({rows}) GROUP BY __key, __by) GROUP BY __key HAVING {fault}"
+        "(SELECT __our_key, __our_by, {variant} AS __our_variant FROM ({rows}) GROUP BY __our_key, __our_by) GROUP BY __our_key HAVING {fault}"
     )
 }
 
@@ -223,7 +233,7 @@ pub(super) fn copied_rows(method: &Method, ranges: &Ranges) -> String {
 }
 
 pub(super) fn select(key: &str, by: &str, value: &str, rows: &str) -> String {
-    format!("SELECT tuple({key}) AS __key, tuple({by}) AS __by, {value} AS __value FROM {rows}")
+    format!("SELECT tuple({key}) AS __our_key, tuple({by}) AS __our_by, {value} AS __our_value FROM {rows}")
 }
 
 /// Gives each partition of this shard with the first block that has to wait.
@@ -238,7 +248,7 @@ pub(in crate::clickhouse) fn waiting(method: &Method, shard: u64, moved: &ByShar
     );
     let arriving = Rows { method, keys: &Keys::OfNewRows, crosses_shards: false, undeleted: "", new_rows };
     Sql(format!(
-        "SELECT CAST(_partition_id, 'String') AS __partition, min({FIRST_BLOCK}) FROM {} WHERE {listed} AND {} GROUP BY __partition",
+        "SELECT CAST(_partition_id, 'String') AS __our_partition, min({FIRST_BLOCK}) FROM {} WHERE {listed} AND {} GROUP BY __our_partition",
         table(target),
         arriving.has_key(&key, &key),
     ))

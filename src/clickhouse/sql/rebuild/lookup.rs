@@ -37,9 +37,9 @@ pub(super) fn lookup(method: &Method, lookup: &Lookup, ranges: &Ranges, watermar
             let values = sums.clone().map(|all: Vec<NarrowSum>| {
                 format!("tuple({})", Vec::from_iter(all.into_iter().map(|it| it.argument)).join(", "))
             });
-            let each = (1_usize..).zip(&sums.new).map(|(at, it)| wraps(it, &format!("__value.{at}")));
+            let each = (1_usize..).zip(&sums.new).map(|(at, it)| wraps(it, &format!("__our_value.{at}")));
             let both = rows.with_candidate(&copied, &lookup.identity, &[], &values);
-            (faulty(&both, &Vec::from_iter(each).join(" OR "), "max(__variant)"), "")
+            (faulty(&both, &Vec::from_iter(each).join(" OR "), "max(__our_variant)"), "")
         }
         Search::OtherValue { key, element } => {
             let (key, end) = (lists(key), end_of_partition(&[(0, watermarks.clone())].into(), ""));
@@ -60,8 +60,8 @@ pub(super) fn lookup(method: &Method, lookup: &Lookup, ranges: &Ranges, watermar
             (
                 faulty(
                     &both,
-                    "max(__value)",
-                    &format!("count() > 1 OR max(__variant) = {MERGED_WITH_COPIED}"),
+                    "max(__our_value)",
+                    &format!("count() > 1 OR max(__our_variant) = {MERGED_WITH_COPIED}"),
                 ),
                 "",
             )

@@ -38,28 +38,28 @@ struct Rows<'a> {
 pub(in crate::clickhouse) fn compare(method: &Method, query: &Merging) -> Sql {
     let [old, new] = [false, true].map(|of_candidate| Rows { method, query, of_candidate });
     let OldPartition { names, id, .. } = OldPartition::of(method, false);
-    let mut differs = "sumIf(__sign * toInt64(__value), __counts) != 0".to_owned();
+    let mut differs = "sumIf(__our_sign * toInt64(__our_value), __our_counts) != 0".to_owned();
     let mut keys = names.clone();
     for (at, Aggregate { error, .. }) in floats(method).enumerate() {
         // The tolerance has a floor, because amounts that cancel out leave different remainders.
         differs += &format!(
-            " OR abs(sumIf(__sign * __float{at}, __counts)) > (2 + sumIf(abs(__float{at}), __counts)) * {error} / 2e6"
+            " OR abs(sumIf(__our_sign * __our_float{at}, __our_counts)) > (2 + sumIf(abs(__our_float{at}), __our_counts)) * {error} / 2e6"
         );
         let partitions = query.copied.values().map(Ends::len).max().unwrap_or(0);
-        keys = format!("{names}, reinterpretAsUInt64(__key) % {}", FLOAT_GROUPS / partitions.max(1));
+        keys = format!("{names}, reinterpretAsUInt64(__our_key) % {}", FLOAT_GROUPS / partitions.max(1));
     }
     if query.keys.is_some() && !method.criteria.expiry.new.is_empty() {
         // One table may still have an expiring row of a key, which the other has merged into a row that lasts.
-        keys = format!("{names}, __key");
-        differs = format!("min(__counts) AND ({differs})");
+        keys = format!("{names}, __our_key");
+        differs = format!("min(__our_counts) AND ({differs})");
     }
     if counts_joined_rows(method, query) {
-        differs = format!("({differs}) OR max(__sign * __joined) > 1");
+        differs = format!("({differs}) OR max(__our_sign * __our_joined) > 1");
     }
     let compared = format!(
-        "(SELECT {names}, countIf(__sign = 1 AND __counts) AS __equal, countIf(__sign = 1 AND NOT __counts) AS __skipped, \
-         countIf(__sign = 1 AND __value = {EXPIRING}) AS __ending, \
-         {differs} AS __differs FROM (SELECT *, __value != {EXPIRING} AND {} AS __counts FROM (SELECT * FROM ({}) UNION ALL SELECT * FROM ({}))) \
+        "(SELECT {names}, countIf(__our_sign = 1 AND __our_counts) AS __our_equal, countIf(__our_sign = 1 AND NOT __our_counts) AS __our_skipped, \
+         countIf(__our_sign = 1 AND __our_value = {EXPIRING}) AS __our_ending, \
+         {differs} AS __our_differs FROM (SELECT *, __our_value != {EXPIRING} AND {} AS __our_counts FROM (SELECT * FROM ({}) UNION ALL SELECT * FROM ({}))) \
          GROUP BY {keys}) GROUP BY {names}",
         old.has_no_later_row(),
         old.merged(),
@@ -67,10 +67,10 @@ pub(in crate::clickhouse) fn compare(method: &Method, query: &Merging) -> Sql {
     );
     let fields = [
         ("partition", id.as_str()),
-        ("rows", "sum(__equal)"),
-        ("left_out", "sum(__skipped)"),
-        ("expiring", "sum(__ending)"),
-        ("hash", "max(__differs)"),
+        ("rows", "sum(__our_equal)"),
+        ("left_out", "sum(__our_skipped)"),
+        ("expiring", "sum(__our_ending)"),
+        ("hash", "max(__our_differs)"),
     ];
     Sql([readings(&fields, &compared), old.stored(), new.stored()].join(" UNION ALL "))
 }
@@ -137,7 +137,7 @@ impl Rows<'_> {
         }
         let end = watermark(self.method, &self.query.copied);
         format!(
-            "__key NOT IN (SELECT {} FROM {}{} WHERE {} AND {FIRST_BLOCK} < {end} AND {LAST_BLOCK} >= {end} \
+            "__our_key NOT IN (SELECT {} FROM {}{} WHERE {} AND {FIRST_BLOCK} < {end} AND {LAST_BLOCK} >= {end} \
              AND _block_number BETWEEN {end} AND {LAST_BLOCK})",
             self.key(),
             self.table(),
@@ -188,8 +188,8 @@ impl Rows<'_> {
             conditions.push(format!("{FIRST_BLOCK} < {}", watermark(self.method, &self.query.copied)));
         }
         if let Some(Keys::Share { share, shares, .. }) = self.query.keys {
-            conditions.push(format!("reinterpretAsUInt64(__key) % {shares} = {share}"));
-            end = format!(" GROUP BY __key, {names}");
+            conditions.push(format!("reinterpretAsUInt64(__our_key) % {shares} = {share}"));
+            end = format!(" GROUP BY __our_key, {names}");
         }
         let mut undeleted = None;
         if self.was_final() || (self.side().merges_rows() && self.query.keys.is_none()) {
@@ -201,11 +201,12 @@ impl Rows<'_> {
         }
         from += &prewhere([undeleted, is_compared(self.method).filter(|_| !self.of_candidate)]);
         let floats = floats(self.method).enumerate().map(|(at, it)| {
-            format!(", ifNotFinite(toFloat64(ifNull({}, 0)), 0) AS __float{at}", self.aggregated(it))
+            format!(", ifNotFinite(toFloat64(ifNull({}, 0)), 0) AS __our_float{at}", self.aggregated(it))
         });
-        let joined = if counts_joined_rows(self.method, self.query) { ", count() AS __joined" } else { "" };
+        let joined =
+            if counts_joined_rows(self.method, self.query) { ", count() AS __our_joined" } else { "" };
         format!(
-            "SELECT toInt8({}) AS __sign, {selected}, {} AS __key, CAST({}, 'UInt64') AS __value{}{joined} FROM {from} WHERE {}{end}",
+            "SELECT toInt8({}) AS __our_sign, {selected}, {} AS __our_key, CAST({}, 'UInt64') AS __our_value{}{joined} FROM {from} WHERE {}{end}",
             if self.of_candidate { -1 } else { 1 },
             self.key(),
             self.value(),
@@ -222,8 +223,8 @@ impl Rows<'_> {
             self.query.alive_at_seconds,
         );
         let hash = match &self.method.criteria.content {
-            Content::Row => format!("reinterpretAsUInt64(__key) + {}", self.row_hash()),
-            Content::Presence => "reinterpretAsUInt64(__key)".to_owned(),
+            Content::Row => format!("reinterpretAsUInt64(__our_key) + {}", self.row_hash()),
+            Content::Presence => "reinterpretAsUInt64(__our_key)".to_owned(),
             Content::Aggregates(all) => {
                 let expires = if self.query.keys.is_some() { format!("max({expires})") } else { expires };
                 return format!("if({expires}, {EXPIRING}, {})", self.hash_of_aggregates(all));
@@ -232,7 +233,7 @@ impl Rows<'_> {
         let new = &self.method.mapping.new;
         // FINAL shows a cancelling row that has not met its row only in a VersionedCollapsingMergeTree.
         let cancelling = if self.method.mapping.old.family == Family::VersionedCollapsing {
-            "reinterpretAsUInt64(__key)".to_owned()
+            "reinterpretAsUInt64(__our_key)".to_owned()
         } else {
             REMOVABLE.to_string()
         };
@@ -271,7 +272,7 @@ impl Rows<'_> {
         });
         let exact = Vec::from_iter(exact);
         let hash =
-            format!("cityHash64(__key{})", String::from_iter(exact.iter().map(|it| format!(", {it}"))));
+            format!("cityHash64(__our_key{})", String::from_iter(exact.iter().map(|it| format!(", {it}"))));
         if self.method.mapping.new.family != Family::Summing
             || all.is_empty()
             || !all.iter().all(|it| it.adds_up)

@@ -34,16 +34,27 @@ use publication_protocol::observation::rebuild::SnapshotRequest;
 use publication_protocol::sql::marks::Mark;
 use publication_protocol::sql::parse::TableName;
 
+pub(in crate::clickhouse) const IGNORES_VIEW_ERRORS: &str = "materialized_views_ignore_errors";
 /// The fields of a `Part`.
 const PART: &str = "toUInt64(modification_time), (name, partition_id, min_block_number, max_block_number, rows, data_uncompressed_bytes, \
     cityHash64(hash_of_all_files), toUInt64(delete_ttl_info_max), toBool(has_lightweight_delete), toBool(level), \
     toUInt64(arrayMin(arrayFilter(it -> it > 0, arrayPushBack(rows_where_ttl_info.min, delete_ttl_info_min)))))";
 /// A query of the comparison first counts the stored rows, which takes no time.
-const ROWS_READ: &str = "toUInt64(read_rows - if(position(query, 'AS __stored') > 0, least(read_rows, intDiv(total_rows_approx, 2)), 0))";
+const ROWS_READ: &str = "toUInt64(read_rows - if(position(query, 'AS __our_stored') > 0, least(read_rows, intDiv(total_rows_approx, 2)), 0))";
 const MUTATION_ID: &str = "toUInt64OrZero(extract(mutation_id, '[0-9]+'))";
 /// It rises with each mutation of a table, and is 0 for those of a rebuild.
 fn mutation_number() -> String {
     format!("if(position(command, '{QUERY_PREFIX}') = 0, {MUTATION_ID} + 1, 0)")
+}
+
+/// One row, with the clock and with the id and the rows of each running statement of a rebuild.
+pub(in crate::clickhouse) fn running(target: &TableName) -> Inner {
+    Inner(format!(
+        "SELECT toUInt64(toUnixTimestamp64Milli(now64())), groupArray((initial_query_id, \
+             if(query_kind = 'Select' AND is_initial_query AND position(query, {}) > 0, {ROWS_READ}, written_rows))) \
+             FROM system.processes WHERE startsWith(initial_query_id, '{QUERY_PREFIX}')",
+        literal(&table(target))
+    ))
 }
 
 /// Which of the reads of a [`snapshot`] lists the parts.
@@ -59,12 +70,7 @@ pub(in crate::clickhouse) fn snapshot(ask: &SnapshotRequest) -> Vec<Inner> {
     let or_sources =
         if ask.sources.is_empty() { String::new() } else { format!(" OR {}", among("table", &ask.sources)) };
     let mut reads = vec![
-        format!(
-            "SELECT toUInt64(toUnixTimestamp64Milli(now64())), groupArray((initial_query_id, \
-             if(query_kind = 'Select' AND is_initial_query AND position(query, {}) > 0, {ROWS_READ}, written_rows))) \
-             FROM system.processes WHERE startsWith(initial_query_id, '{QUERY_PREFIX}')",
-            literal(&table(&ask.target))
-        ),
+        running(&ask.target).0,
         // Without a condition on the name alone, the server would print the definition of every table in these databases.
         format!(
             "SELECT database, name, toString(uuid), engine, engine_full, create_table_query FROM system.tables \
@@ -154,26 +160,35 @@ pub(in crate::clickhouse) fn finished_mutations(name: &TableName) -> Inner {
     ))
 }
 
-/// Columns and keys of all these tables, what the default profile says of errors in views,
-/// which of these settings the server has, the aggregate functions, the settings that decide what a definition means, and the row policies that could apply.
-pub(in crate::clickhouse) fn describe(all: &[TableName], settings: &[&str]) -> [Inner; 7] {
-    [
-        format!("SELECT database, table, position, (name, type, default_kind, default_expression) FROM system.columns WHERE {}", among("table", all)),
-        format!("SELECT database, name, sorting_key, partition_key FROM system.tables WHERE {}", among("name", all)),
-        "SELECT toUInt8(getSetting('materialized_views_ignore_errors'))".to_owned(),
-        format!("SELECT name FROM system.settings WHERE name IN ({})", literals(settings.iter().copied())),
-        // The list is slow to read, and only a backfill needs it.
-        if all.len() > 2 { "SELECT lower(name) FROM system.functions WHERE is_aggregate" } else { "SELECT ''" }.to_owned(),
-        super::server_settings::all().0,
-        policies(all).0,
-    ]
-    .map(Inner)
+/// Columns and keys of all these tables, which of these settings the server has with their values, the settings that decide what a
+/// definition means, the row policies that could apply, and for a backfill the aggregate functions.
+pub(in crate::clickhouse) fn describe(all: &[TableName], settings: &[&str]) -> Vec<Inner> {
+    let settings = literals(settings.iter().copied().chain([IGNORES_VIEW_ERRORS]));
+    let mut reads = vec![
+        Inner(format!(
+            "SELECT database, table, position, (name, type, default_kind, default_expression) FROM system.columns WHERE {}",
+            among("table", all)
+        )),
+        Inner(format!(
+            "SELECT database, name, sorting_key, partition_key FROM system.tables WHERE {}",
+            among("name", all)
+        )),
+        Inner(format!("SELECT name, value FROM system.settings WHERE name IN ({settings})")),
+        super::server_settings::all(),
+        policies(all),
+    ];
+    // The list is slow to read.
+    reads.extend(
+        (all.len() > 2)
+            .then(|| Inner("SELECT lower(name) FROM system.functions WHERE is_aggregate".to_owned())),
+    );
+    reads
 }
 
 /// The limits in the profile of the user that runs it. A row has a setting, its maximum and its value (Y-2).
 pub(in crate::clickhouse) fn allowance() -> Sql {
-    Sql("SELECT if(readonly AND name != 'max_memory_usage', 'fixed', name) AS __name, toUInt64OrZero(ifNull(max, '')) AS __max, \
-         toUInt64OrZero(extract(if(name = 'max_memory_usage', value, default), '[0-9]+')) AS __value FROM system.settings \
+    Sql("SELECT if(readonly AND name != 'max_memory_usage', 'fixed', name) AS __our_name, toUInt64OrZero(ifNull(max, '')) AS __our_max, \
+         toUInt64OrZero(extract(if(name = 'max_memory_usage', value, default), '[0-9]+')) AS __our_value FROM system.settings \
          WHERE name IN ('max_threads', 'max_insert_threads', 'max_final_threads', 'max_memory_usage')"
         .to_owned())
 }
@@ -272,11 +287,12 @@ pub(in crate::clickhouse) fn uncommitted(keeper_path: &str) -> Inner {
     ))
 }
 
-/// `value` is SQL. Without one, the setting is reset.
-pub(in crate::clickhouse) fn set(name: &TableName, mark: Mark, value: Option<&str>) -> Sql {
-    let (name, setting) = (table(name), mark.setting());
-    Sql(match value {
-        Some(value) => format!("ALTER TABLE {name} MODIFY SETTING {setting} = {value}"),
-        None => format!("ALTER TABLE {name} RESET SETTING {setting}"),
-    })
+/// `value` is SQL.
+pub(in crate::clickhouse) fn set(name: &TableName, mark: Mark, value: &str) -> Sql {
+    Sql(format!("ALTER TABLE {} MODIFY SETTING {} = {value}", table(name), mark.setting()))
+}
+
+pub(in crate::clickhouse) fn reset(name: &TableName, marks: &[Mark]) -> Sql {
+    let settings = Vec::from_iter(marks.iter().map(|mark| mark.setting())).join(", ");
+    Sql(format!("ALTER TABLE {} RESET SETTING {settings}", table(name)))
 }

@@ -18,7 +18,7 @@ use publication_protocol::types::identity::ServerUuid;
 /// A row of the answer has its kind, a part, an hour, a number of rows and a hash.
 pub(in crate::clickhouse) fn checksum(method: &Method, server: &ServerUuid, of: &ChecksumOf) -> Sql {
     let total = |hash: &str, rows: &str| {
-        format!("SELECT {TOTAL}, count() AS __rows, sum({hash}) AS __hash FROM {rows}")
+        format!("SELECT {TOTAL}, count() AS __our_rows, sum({hash}) AS __our_hash FROM {rows}")
     };
     let source = |chunk: &Chunk| total(&old_hash(method), &chunk_of(method, chunk, ""));
     let landed = |ranges: &Ranges| total(&landed_hash(method, server), &landed_rows(method, ranges));
@@ -52,8 +52,8 @@ pub(in crate::clickhouse) fn checksum(method: &Method, server: &ServerUuid, of: 
         }
         // The list of its columns counts too, because that has the values for missing keys.
         ChecksumOf::Dictionary(name) => format!(
-            "SELECT {TOTAL}, count() AS __rows, sum(cityHash64(formatRow('RowBinary', *))) + ifNull((SELECT \
-             sum(cityHash64(extract(create_table_query, '[(].*? PRIMARY KEY'))) FROM system.tables WHERE {}), 0) AS __hash FROM {}",
+            "SELECT {TOTAL}, count() AS __our_rows, sum(cityHash64(formatRow('RowBinary', *))) + ifNull((SELECT \
+             sum(cityHash64(extract(create_table_query, '[(].*? PRIMARY KEY'))) FROM system.tables WHERE {}), 0) AS __our_hash FROM {}",
             among("name", std::slice::from_ref(name)),
             table(name)
         ),
@@ -93,7 +93,7 @@ pub(in crate::clickhouse) fn finds(method: &Method, sought: &Sought) -> Sql {
             let key = key_values(method, &method.criteria.identity.old);
             let rows = stored_chunk(method, chunk, "");
             format!(
-                "SELECT {FOUND} FROM (SELECT count() - uniqExact(cityHash64({key})) AS __repeats FROM {rows}) WHERE __repeats > 0"
+                "SELECT {FOUND} FROM (SELECT count() - uniqExact(cityHash64({key})) AS __our_repeats FROM {rows}) WHERE __our_repeats > 0"
             )
         }
         Sought::Matching(chunk) => format!("SELECT {FOUND} FROM {}", stored_chunk(method, chunk, " LIMIT 1")),
@@ -113,13 +113,13 @@ pub(in crate::clickhouse) fn finds(method: &Method, sought: &Sought) -> Sql {
             )
         }
         // The query cache judges a function by its name, and the server never resolves an unused alias.
-        Sought::Call(function) => format!("WITH {}() AS __unused SELECT {FOUND}", identifier(function)),
+        Sought::Call(function) => format!("WITH {}() AS __our_unused SELECT {FOUND}", identifier(function)),
     })
 }
 
 pub(in crate::clickhouse) fn text(of: &TextOf) -> Sql {
     Sql(match of {
-        TextOf::Formatted(query) => format!("SELECT formatQuerySingleLine({}) AS __text", literal(query)),
+        TextOf::Formatted(query) => format!("SELECT formatQuerySingleLine({}) AS __our_text", literal(query)),
         TextOf::StoragePolicy(name) => {
             format!(
                 "SELECT storage_policy FROM system.tables WHERE {}",
@@ -139,12 +139,12 @@ pub(in crate::clickhouse) fn count(method: &Method, of: &CountOf) -> Sql {
             format!("SELECT countIf(NOT {matches}) FROM {}", table(&method.mapping.old.name))
         }
         CountOf::Rewritten(deletion) => format!(
-            "SELECT sum(__all - __gone) FROM (SELECT count() AS __all, countIf({}) AS __gone FROM {} GROUP BY _part HAVING __gone > 0)",
+            "SELECT sum(__our_all - __our_gone) FROM (SELECT count() AS __our_all, countIf({}) AS __our_gone FROM {} GROUP BY _part HAVING __our_gone > 0)",
             deleted(method, deletion),
             table(&method.mapping.new.name)
         ),
     };
-    Sql(format!("SELECT toUInt64(ifNull(({query}), 0)) AS __rows"))
+    Sql(format!("SELECT toUInt64(ifNull(({query}), 0)) AS __our_rows"))
 }
 
 /// The first columns of the row that has a checksum's total. An alias would hide a user's column of that name.

@@ -28,9 +28,9 @@ pub(in crate::clickhouse) fn borders(
         format!("if(match(toTypeName({element}), {types}), concat(hex(ifNull(toString({element}), '')), ',', {rest}), '')")
     });
     Sql(format!(
-        "SELECT __border FROM \
-         (SELECT CAST({text}, 'String') AS __border, tuple({}) AS __key FROM {} WHERE {} AND rand() % {step} = 0) \
-         WHERE length(__border) BETWEEN 1 AND {BORDER_DIGITS_MAX} ORDER BY __key LIMIT {SAMPLES_MAX}",
+        "SELECT __our_border FROM \
+         (SELECT CAST({text}, 'String') AS __our_border, tuple({}) AS __our_key FROM {} WHERE {} AND rand() % {step} = 0) \
+         WHERE length(__our_border) BETWEEN 1 AND {BORDER_DIGITS_MAX} ORDER BY __our_key LIMIT {SAMPLES_MAX}",
         elements.join(", "),
         everywhere(method, &method.mapping.old.name),
         in_partitions(partitions),

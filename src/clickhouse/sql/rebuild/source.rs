@@ -92,8 +92,8 @@ fn stored_rows(method: &Method, chunk: &Chunk, first: Option<String>) -> String 
 pub(super) fn counts_of_parts(method: &Method, chunk: &Chunk) -> String {
     let offsets = chunk.slice.as_ref().map(|it| format!(" AND {}", has_offsets(&it.offsets)));
     format!(
-        "SELECT 'part' AS __kind, CAST(_part, 'String') AS __part, toUInt64(0) AS __hour, __rows, toUInt64(0) AS __hash FROM \
-         (SELECT _part, count() AS __rows FROM {} WHERE {}{} GROUP BY _part{WITH_DELETED_ROWS})",
+        "SELECT 'part' AS __our_kind, CAST(_part, 'String') AS __our_part, toUInt64(0) AS __our_hour, __our_rows, toUInt64(0) AS __our_hash FROM \
+         (SELECT _part, count() AS __our_rows FROM {} WHERE {}{} GROUP BY _part{WITH_DELETED_ROWS})",
         table(&method.mapping.old.name),
         overlapping(&unprefixed(method, &chunk.ranges)),
         offsets.unwrap_or_default(),

@@ -5,7 +5,6 @@ use super::expiry::has_expired;
 use super::filter::{is_copied, matches, prewhere};
 use super::pieces::among;
 use super::ranges::in_partitions;
-use crate::clickhouse::sql::aftermath::drop_limit;
 use crate::clickhouse::sql::{Inner, Sql, literal, literals, table};
 use publication_protocol::rebuild::method::Method;
 use publication_protocol::rebuild::space::crowding::PART_LIMITS;
@@ -16,6 +15,7 @@ use std::collections::BTreeSet;
 /// A partition with fewer parts than these may never merge.
 const PARTS_THAT_MERGE: u32 = 8;
 const GRANULE_ROWS: u32 = 8_192;
+const DROP_LIMIT: &str = "name = 'max_table_size_to_drop'";
 
 fn both(names: &Names, column: &str) -> String {
     format!(
@@ -25,8 +25,9 @@ fn both(names: &Names, column: &str) -> String {
     )
 }
 
-/// What both tables have on each disk, the disks, the tables' policies, all volumes, the limit on a DROP, and those on parts.
-pub(in crate::clickhouse) fn reads(names: &Names) -> [Inner; 6] {
+/// What both tables have on each disk, the disks, the tables' policies, all volumes, the profile's and the server's limit on a DROP, and
+/// those on parts.
+pub(in crate::clickhouse) fn reads(names: &Names) -> [Inner; 7] {
     [
         format!(
             "SELECT table, disk_name, sum(stored), sum(leaving), sumIf(unmerged, parts >= {PARTS_THAT_MERGE}) FROM \
@@ -39,7 +40,8 @@ pub(in crate::clickhouse) fn reads(names: &Names) -> [Inner; 6] {
         "SELECT name, unreserved_space, total_space, toString(metadata_type) FROM system.disks".to_owned(),
         format!("SELECT name, storage_policy FROM system.tables WHERE {}", both(names, "name")),
         "SELECT policy_name, volume_priority, volume_name, disks, toUInt64(move_factor * 1000), toBool(prefer_not_to_merge) FROM system.storage_policies".to_owned(),
-        format!("SELECT bytes FROM (SELECT {} AS bytes)", drop_limit("max_table_size_to_drop")),
+        format!("SELECT toUInt64OrZero(value) FROM system.settings WHERE {DROP_LIMIT} AND changed"),
+        format!("SELECT toUInt64OrZero(value) FROM system.server_settings WHERE {DROP_LIMIT}"),
         format!("SELECT name, toUInt64OrZero(value) FROM system.merge_tree_settings WHERE name IN ({})", literals(PART_LIMITS)),
     ]
     .map(Inner)
@@ -79,9 +81,9 @@ pub(in crate::clickhouse) fn move_partition(name: &TableName, partition: &str, v
 pub(in crate::clickhouse) fn outlook(method: &Method, step: u64) -> Sql {
     let key = [method.new_partition_key(), vec!["0".to_owned()]].concat().join(", ");
     Sql(format!(
-        "SELECT __partitions, toUInt64(least(1000, ifNull(intDivOrZero(1000 * {step} * __count, \
-         (SELECT sum(total_rows) FROM system.tables WHERE {})), 1000))) AS __kept \
-         FROM (SELECT toUInt64(uniq(tuple(tuple({key})))) AS __partitions, count() AS __count FROM {})",
+        "SELECT __our_partitions, toUInt64(least(1000, ifNull(intDivOrZero(1000 * {step} * __our_count, \
+         (SELECT sum(total_rows) FROM system.tables WHERE {})), 1000))) AS __our_kept \
+         FROM (SELECT toUInt64(uniq(tuple(tuple({key})))) AS __our_partitions, count() AS __our_count FROM {})",
         among("name", std::slice::from_ref(&method.mapping.old.name)),
         sample(method, step, is_copied(method), "")
     ))
@@ -90,15 +92,15 @@ pub(in crate::clickhouse) fn outlook(method: &Method, step: u64) -> Sql {
 /// Gives each new partition with its rows from other old ones. It groups rows by the key first, because computing an id is slow.
 pub(in crate::clickhouse) fn successors(method: &Method, of: &BTreeSet<String>, step: u64) -> Sql {
     let key = method.new_partition_key();
-    let names = Vec::from_iter((0..key.len()).map(|at| format!("__in{at}")));
+    let names = Vec::from_iter((0..key.len()).map(|at| format!("__our_in{at}")));
     let selected = String::from_iter(key.iter().zip(&names).map(|(it, name)| format!(", {it} AS {name}")));
     let (id, grouping) = match names.join(", ") {
         names if names.is_empty() => ("'all'".to_owned(), String::new()),
         names => (format!("ifNull(partitionId({names}), '')"), format!(" GROUP BY {names}")),
     };
     Sql(format!(
-        "SELECT CAST({id}, 'String') AS __partition, toUInt64(__all - __own) AS __others FROM \
-         (SELECT count() AS __all, countIf({}) AS __own{selected} FROM {}) WHERE __own > 0 LIMIT 20000",
+        "SELECT CAST({id}, 'String') AS __our_partition, toUInt64(__our_all - __our_own) AS __our_others FROM \
+         (SELECT count() AS __our_all, countIf({}) AS __our_own{selected} FROM {}) WHERE __our_own > 0 LIMIT 20000",
         in_partitions(Some(of)),
         sample(method, step, is_copied(method), &grouping)
     ))

@@ -31,7 +31,7 @@ pub(super) fn readings(values: &[(&str, &str)], from: &str) -> String {
     let each = FIELDS.map(|(field, data_type)| {
         let default = if data_type == "String" { "''" } else { "0" };
         let value = values.iter().find(|(name, _)| *name == field).map_or(default, |(_, value)| value);
-        format!("CAST({value}, '{data_type}') AS __{field}")
+        format!("CAST({value}, '{data_type}') AS __our_{field}")
     });
     format!("SELECT {} FROM {from}", each.join(", "))
 }
@@ -39,16 +39,16 @@ pub(super) fn readings(values: &[(&str, &str)], from: &str) -> String {
 /// Counts the stored rows of each part. It is the last branch of its query, so a part that it finds was there for the others too.
 pub(super) fn stored_rows(name: &str, shard: &str, rows: &str) -> String {
     readings(
-        &[("table", name), ("shard", "__on"), ("part", "_part"), ("stored", "__count")],
+        &[("table", name), ("shard", "__our_on"), ("part", "_part"), ("stored", "__our_count")],
         &format!(
-            "(SELECT {shard} AS __on, _part, count() AS __count FROM {rows} GROUP BY __on, _part{WITH_DELETED_ROWS})"
+            "(SELECT {shard} AS __our_on, _part, count() AS __our_count FROM {rows} GROUP BY __our_on, _part{WITH_DELETED_ROWS})"
         ),
     )
 }
 
 /// How a query finds the partition that a row has in the target. It groups rows by the key first, because computing an id is slow.
 pub(super) struct OldPartition {
-    /// Selects the key as `__in0`, `__in1` and so on.
+    /// Selects the key as `__our_in0`, `__our_in1` and so on.
     pub(super) selected: String,
     pub(super) names: String,
     /// The partition's id, from those names.
@@ -66,7 +66,7 @@ impl OldPartition {
             Some(id) => key.is_empty().then_some(id.as_str()),
         };
         let elements = direct.map_or_else(|| key.clone(), |id| vec![id.to_owned()]);
-        let names = Vec::from_iter((0..elements.len()).map(|at| format!("__in{at}")));
+        let names = Vec::from_iter((0..elements.len()).map(|at| format!("__our_in{at}")));
         let selected =
             Vec::from_iter(elements.iter().zip(&names).map(|(it, name)| format!("{it} AS {name}")));
         let names = names.join(", ");
@@ -114,13 +114,18 @@ pub(in crate::clickhouse) fn of_parts(
     // A server groups by one key faster than by two, and leaves out those that follow from another.
     let selected = selected.replace("_partition_id AS", "extract(_part, '^[^_]+') AS");
     let sums = format!(
-        "(SELECT _part, {selected}, {} AS __expiry, count() AS __count, sum({}) AS __sum FROM {name}{prewhere} {selection} \
-         GROUP BY _part, {names}, __expiry{settings})",
+        "(SELECT _part, {selected}, {} AS __our_expiry, count() AS __our_count, sum({}) AS __our_sum FROM {name}{prewhere} {selection} \
+         GROUP BY _part, {names}, __our_expiry{settings})",
         hour(method, of_candidate, started_seconds),
         addend(method, server, of_candidate),
     );
-    let fields =
-        [("part", "_part"), ("partition", &id), ("hour", "__expiry"), ("rows", "__count"), ("hash", "__sum")];
+    let fields = [
+        ("part", "_part"),
+        ("partition", &id),
+        ("hour", "__our_expiry"),
+        ("rows", "__our_count"),
+        ("hash", "__our_sum"),
+    ];
     Sql(format!(
         "{} UNION ALL {}",
         readings(&fields, &sums),
@@ -138,11 +143,11 @@ pub(super) fn for_the_ledger(
 ) -> String {
     let part = if of_candidate { "''" } else { "_part" };
     format!(
-        "SELECT 'hour' AS __kind, CAST(__of, 'String') AS __part, CAST(__expiry, 'UInt64') AS __hour, __rows, __hash FROM \
-         (SELECT {part} AS __of, {} AS __expiry, count() AS __rows, sum({}) AS __hash FROM {})",
+        "SELECT 'hour' AS __our_kind, CAST(__our_of, 'String') AS __our_part, CAST(__our_expiry, 'UInt64') AS __our_hour, __our_rows, __our_hash FROM \
+         (SELECT {part} AS __our_of, {} AS __our_expiry, count() AS __our_rows, sum({}) AS __our_hash FROM {})",
         hour(method, of_candidate, started_seconds),
         addend(method, server, of_candidate),
-        rows(" GROUP BY __of, __expiry"),
+        rows(" GROUP BY __our_of, __our_expiry"),
     )
 }
 

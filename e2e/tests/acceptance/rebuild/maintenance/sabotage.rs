@@ -106,7 +106,7 @@ impl Rewriter for Saboteur {
             progress.is_active = self.sabotage.chunks.is_none_or(|limit| progress.chunks < limit);
         }
         let is_copy = *kind == StatementKind::Insert && text.contains("'too late'");
-        let is_proof = text.contains("count() AS __rows, sum(") && !text.contains("__stored");
+        let is_proof = text.contains("count() AS __our_rows, sum(") && !text.contains("__our_stored");
         if !(progress.is_active && (is_copy || is_proof) && text.contains(&self.from_source)) {
             return None;
         }

@@ -145,7 +145,8 @@ pub async fn merged_before_the_scan(s: &mut Stage) -> Result<()> {
     trial.sql(&format!("INSERT INTO {{table}} VALUES {STATE}")).await?;
     trial.start(trial.rebalance(SIGNS.accept)).await?;
     trial.caught_up().await?;
-    let hold = || s.env.rule(Rule::new(Fault::HoldRequest).containing(&trial.target).containing("__variant"));
+    let hold =
+        || s.env.rule(Rule::new(Fault::HoldRequest).containing(&trial.target).containing("__our_variant"));
     let first = hold()?;
     trial.sql_on(1, "INSERT INTO {table} VALUES (1, 'a', 1, 1)").await?;
     trial.wake().await?;

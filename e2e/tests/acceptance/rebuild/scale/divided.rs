@@ -50,7 +50,7 @@ pub async fn row_policy(s: &mut Stage) -> Result<()> {
     held.release();
     stops_with(&trial.outcome().await?, "Blocked", "a row policy hides")?;
     trial.sql("SYSTEM FLUSH LOGS").await?;
-    at_most("rows compared under the policy", read_by(&trial, "__differs").await?, 0)?;
+    at_most("rows compared under the policy", read_by(&trial, "__our_differs").await?, 0)?;
     trial.sql("DROP ROW POLICY hiding ON {table}").await?;
     trial.change(json!({"cutover": "Automatic"})).await?;
     has_outcome(&trial.ending().await?, &["Succeeded"])?;
@@ -78,8 +78,8 @@ pub async fn across_shards(s: &mut Stage) -> Result<()> {
     let wanted = format!("{} FROM ({})", checksum("intDiv(id, 2) % 2 + 1"), rows(ROWS));
     trial.has_rows(&format!("{} FROM {{table}}_all", checksum("_shard_num")), &wanted).await?;
     trial.sql("SYSTEM FLUSH LOGS").await?;
-    at_most("rows scanned", read_by(&trial, "__variant").await?, ROWS * 11 / 10)?;
-    at_most("rows compared", read_by(&trial, "__differs").await?, ROWS * 23 / 10)
+    at_most("rows scanned", read_by(&trial, "__our_variant").await?, ROWS * 11 / 10)?;
+    at_most("rows compared", read_by(&trial, "__our_differs").await?, ROWS * 23 / 10)
 }
 
 /// The rows that the queries with this text have read for the first server.

@@ -29,7 +29,7 @@ pub async fn lack_of_memory(s: &mut Stage) -> Result<()> {
     trial.sql("SYSTEM FLUSH LOGS").await?;
     let comparisons = format!(
         "SELECT query LIKE '% FINAL %', Settings['max_threads'] FROM system.query_log \
-         WHERE user = '{USER}' AND query LIKE '%__differs%{{db}}%' AND read_rows >= 1000"
+         WHERE user = '{USER}' AND query LIKE '%__our_differs%{{db}}%' AND read_rows >= 1000"
     );
     trial.has_rows(&comparisons, "SELECT 1, '4'").await
 }

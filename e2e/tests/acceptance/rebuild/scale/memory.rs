@@ -128,7 +128,7 @@ impl Rewriter for Inflation {
             );
             return Some(text.replace("FROM system.parts ", &parts));
         }
-        if text.contains(" AS __stored") {
+        if text.contains(" AS __our_stored") {
             let with_shown_parts = |text: String, table: &str| {
                 let from = format!("FROM `{}`.`{table}` ", self.database);
                 text.replace(

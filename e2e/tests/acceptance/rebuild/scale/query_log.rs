@@ -26,7 +26,7 @@ impl Work {
     pub async fn since(trial: &Trial<'_>, microsecond: u64) -> Result<Self> {
         trial.stage.env.cluster.sql_everywhere("SYSTEM FLUSH LOGS").await?;
         let query = format!(
-            "WITH if(query LIKE '%__differs%', 0, log.read_rows) AS read \
+            "WITH if(query LIKE '%__our_differs%', 0, log.read_rows) AS read \
              SELECT count() AS statements, sum(read) AS read_rows, sum(log.written_rows) AS written_rows, \
              max(read) AS largest_read, max(memory_usage) AS peak_memory, max(query_duration_ms) AS longest_ms \
              FROM clusterAllReplicas(main, system.query_log) AS log \

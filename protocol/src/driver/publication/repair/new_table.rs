@@ -40,7 +40,9 @@ impl NewTableCheck {
 
     pub(crate) fn resume(mut self, pass: &mut Pass, reply: PortAnswer, tick: &Tick) -> Then {
         match (self.place(), reply) {
-            (Some(place), PortAnswer::Members { members, activity, .. }) if self.reads < self.places.len() => {
+            (Some(place), PortAnswer::Members { members, activity, .. })
+                if self.reads < self.places.len() =>
+            {
                 self.activity = activity.or(self.activity);
                 place.collect(&self.slot.record.payload.names, &members, &mut self.members);
             }

@@ -53,6 +53,8 @@ pub(super) struct Comparer {
     differences: u32,
     /// Those of the record at the last comparison.
     corrections: u64,
+    /// The copiers' versions at the last comparison, if its checksums depend on them.
+    versions: Vec<String>,
     /// The comparison needs further passes.
     pub(super) is_running: bool,
 }
@@ -162,8 +164,13 @@ impl Comparer {
     async fn compare(&mut self, step: &mut Comparing<'_, '_, impl Statements + Rows>) -> Step<bool> {
         step.copy.shortcuts.has_compared = true;
         let corrections = std::mem::replace(&mut self.corrections, step.run.record.corrections);
-        if corrections != self.corrections && !step.method.dictionaries.is_empty() {
-            // The sums of the target's parts have the values of that time.
+        let hashing = step.copiers.iter().filter(|_| step.method.criteria.hashes_json_values);
+        let versions =
+            std::mem::replace(&mut self.versions, hashing.map(|it| it.server.version.clone()).collect());
+        if (corrections != self.corrections && !step.method.dictionaries.is_empty())
+            || versions != self.versions
+        {
+            // The sums of the parts have the values of that time, or the formula of those versions.
             self.totals = Totals::default();
         }
         let progress = match self.totals.compare(step).await? {

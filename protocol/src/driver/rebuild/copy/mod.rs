@@ -4,6 +4,7 @@
 mod choice;
 mod cleanup;
 mod doubts;
+mod estimate;
 mod history;
 mod keys;
 mod merges;
@@ -31,7 +32,7 @@ use crate::observation::parts::Ends;
 use crate::observation::rebuild::TableSnapshot;
 use crate::rebuild::changes::bulk;
 use crate::rebuild::changes::void_all;
-use crate::rebuild::chunks::chunk::{Size, border_below, left};
+use crate::rebuild::chunks::chunk::{Size, border_below};
 use crate::rebuild::chunks::tails;
 use crate::rebuild::chunks::tails::Tails;
 use crate::rebuild::method::Method;
@@ -43,6 +44,7 @@ use crate::types::rule::Rule;
 use choice::{confirmed_chunks, next_chunks};
 use cleanup::Cleaner;
 pub(super) use cleanup::{give_up_merged_tails, is_comparable};
+use estimate::{measure_the_comparison, show_progress};
 use history::Comparison;
 use keys::Scanner;
 pub(super) use keys::follow_accepted_risks;
@@ -57,11 +59,6 @@ use round::{Round, fetch_committed, wait_for_unanswered, without_mutations};
 pub(super) use setback::correct;
 pub(super) use shortcuts::ReadRows;
 use shortcuts::Shortcuts;
-
-/// These ratios estimate how long the final comparison of the two tables takes. In the time that it takes to copy one row, the
-/// comparison reads about this many rows, depending on whether it only sums them or has to merge them.
-const SUMMED_PER_COPIED: u64 = 4;
-const MERGED_PER_COPIED: u64 = 1;
 
 /// What the copy keeps in memory between rounds. A restart may lose it, because the record in Keeper
 /// says which rows are verified.
@@ -109,7 +106,7 @@ impl CopyState {
         for (tails, copier) in self.tails.iter_mut().zip(&copiers) {
             tails.watch(&copier.source, run.now_ms());
         }
-        show_progress(run, method, &copiers);
+        show_progress(run, &copiers);
         wait_for_unanswered(&mut run.record, &first)?;
         let is_outdated = self.numbering.prepare(run, method, &first).await?;
         give_up_merged_tails(&mut run.record, method, &copiers);
@@ -191,8 +188,9 @@ impl CopyState {
             self.mover.has_moved_all &=
                 chunks.iter().flatten().flat_map(|it| it.ranges.values()).all(|it| it.start > 0);
             transfer::copy_and_prove(round, chunks).await?;
-            show_progress(round.run, method, copiers);
+            show_progress(round.run, copiers);
             if next_chunks(round, &goals).iter().any(Option::is_some) {
+                measure_the_comparison(round).await;
                 return Ok(RoundEnd::Behind);
             }
         }
@@ -279,28 +277,6 @@ fn of_method(method: &Method, all: &[Ends]) -> Vec<Ends> {
     let mut own = all.to_vec();
     own.iter_mut().for_each(|ends| ends.retain(|id, _| method.has_partition(id)));
     own
-}
-
-fn show_progress(run: &mut Run<'_, impl Statements + Rows>, method: &Method, copiers: &[Copier<'_>]) {
-    let left = run.record.groups.iter().zip(copiers).map(|(group, copier)| left(group, &copier.source));
-    run.view.rows_left = left.clone().map(|it| it.rows).sum();
-    run.view.bytes_left = left.map(|it| it.bytes).sum();
-    let all = Size::of(copiers.iter().flat_map(|copier| &copier.source.list));
-    run.view.bytes = all.bytes;
-    let (now_ms, is_throttled) = (run.now_ms(), run.throttle().is_some());
-    let progress = &mut run.view.progress;
-    progress.copy.update(all.rows.saturating_sub(run.view.rows_left), all.rows, now_ms);
-    if progress.comparison.done == 0 {
-        progress.comparison.total = if run.record.flow.origin.runs_views() { all.rows } else { 2 * all.rows };
-    }
-    progress.compared_per_copied = if is_throttled {
-        pace::READS_PER_ROW
-    } else if method.adds_up() || run.record.flow.origin.runs_views() {
-        SUMMED_PER_COPIED
-    } else {
-        MERGED_PER_COPIED
-    };
-    run.announce();
 }
 
 /// Lowers the block at which each partition's copy stops, so that a busy partition's newest parts are left until inserts are

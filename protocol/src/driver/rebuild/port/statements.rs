@@ -32,11 +32,16 @@ pub struct Order {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Statement {
-    /// Sets the mark's setting to a value, or resets it.
+    /// Sets the mark's setting to a value.
     Set {
         table: TableName,
         mark: Mark,
-        value: Option<String>,
+        value: String,
+    },
+    /// Resets the settings of these marks.
+    Reset {
+        table: TableName,
+        marks: Vec<Mark>,
     },
     /// It has no effect if it starts after `until_seconds`, by its server's clock.
     Rows {

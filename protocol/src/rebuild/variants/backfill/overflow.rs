@@ -48,9 +48,9 @@ pub(super) fn guarded_query(text: &str, grouping: &Grouping<'_>) -> String {
         }
         let Some((value, data_type)) = conversion(&tokens[at..]) else { continue };
         if let Some(guard) =
-            guard("__total", data_type).filter(|_| at < lambda_end || can_grow(value, grouping))
+            guard("__our_total", data_type).filter(|_| at < lambda_end || can_grow(value, grouping))
         {
-            edits.extend(around_argument(at, value, &format!("arrayFirst(__total -> {guard}, ["), "])"));
+            edits.extend(around_argument(at, value, &format!("arrayFirst(__our_total -> {guard}, ["), "])"));
         }
     }
     let mut text = text.to_owned();

@@ -23,6 +23,7 @@ use crate::rebuild::variants::replicate::obstacles::{
 };
 use crate::rebuild::variants::replicate::readers::{Surroundings, logged_warning, tables_around};
 use crate::rebuild::variants::replicate::shared::{self, Overlap, Probe};
+use crate::types::canonical::Digest;
 use crate::types::finding::Finding;
 use crate::types::identity::{Names, ServerUuid};
 use std::collections::{BTreeMap, BTreeSet};
@@ -56,6 +57,8 @@ pub(in crate::driver::rebuild::survey) struct CopyChecks {
     /// It has the servers whose shard had rows on several copies when the sample was taken.
     overlaps: BTreeMap<ServerUuid, Overlap>,
     valid_until_ms: u64,
+    /// The parts of each copy at that time. While they stay, the sample holds for any time.
+    sampled: Vec<Digest>,
     /// The users whose logged queries have read every copy. One process reads them once.
     logged_readers: Option<BTreeSet<String>>,
 }
@@ -132,7 +135,9 @@ impl CopyChecks {
     ) -> Result<(), Finding> {
         let (port, rivals) = (scene.port, copies.rivals());
         let begun_ms = port.now().boot_ms;
-        if self.overlaps.keys().eq(rivals.iter().copied()) && begun_ms < self.valid_until_ms {
+        let parts = Vec::from_iter(scene.pairs()?.iter().map(|it| it.tables.old.parts.digest(None)));
+        let holds = begun_ms < self.valid_until_ms || parts == self.sampled;
+        if holds && self.overlaps.keys().eq(rivals.iter().copied()) {
             return Ok(());
         }
         self.overlaps.clear();
@@ -145,6 +150,7 @@ impl CopyChecks {
             self.overlaps
                 .insert(rival.clone(), answer.get(&method.shard_of(rival)).copied().unwrap_or_default());
         }
+        self.sampled = parts;
         self.valid_until_ms = begun_ms + VALID_TIMES * (port.now().boot_ms - begun_ms);
         Ok(())
     }

@@ -1,0 +1,71 @@
+//! Admission with a catalog that makes its first reads in any order.
+#![allow(clippy::unwrap_used)]
+
+use crate::support::build::{self, NEW, TARGET};
+use crate::support::ports::Worker;
+use crate::support::world::World;
+use futures::executor::block_on;
+use publication_protocol::admission::Terms;
+use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
+use publication_protocol::driver::examination::{Beside, FirstReads};
+use publication_protocol::driver::ports::Catalog;
+use publication_protocol::driver::publisher::{Ports, Request, reconcile};
+use publication_protocol::driver::{End, ObjectState, Tracker};
+use publication_protocol::observation::members::{MembersAnswer, MembersAsk};
+use std::sync::Mutex;
+
+/// A read in any order counts `missed_rows` too few on one replica, as if that had fetched a part just afterwards.
+struct Unordered {
+    servers: Worker,
+    missed_rows: u64,
+    calls: Mutex<Vec<&'static str>>,
+}
+
+impl Catalog for Unordered {
+    async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
+        self.calls.lock().unwrap().extend(ask.count_of.as_ref().map(|_| "in order"));
+        self.servers.members(ask).await
+    }
+
+    async fn preflight(&self, ask: &PreflightAsk) -> PreflightAnswer {
+        self.calls.lock().unwrap().push("preflight");
+        self.servers.preflight(ask).await
+    }
+
+    async fn first_reads(&self, ask: &MembersAsk, beside: &Beside) -> Option<FirstReads> {
+        let mut found = FirstReads::default();
+        found.preflight = Some(self.servers.preflight(beside.preflight.as_ref()?).await);
+        found.members = self.servers.members(ask).await;
+        *found.members.members[1].count.as_mut().unwrap() -= self.missed_rows;
+        self.calls.lock().unwrap().push("at once");
+        Some(found)
+    }
+}
+
+// proves: B-8, D-1
+#[test]
+fn only_reads_in_order_refuse_a_count_or_come_before_the_statement() {
+    for (missed_rows, calls) in
+        [(0, &["at once", "in order"][..]), (1, &["at once", "in order", "preflight", "in order"][..])]
+    {
+        let world = World::new(2, true);
+        let worker = Worker::new(&world);
+        let catalog = Unordered { servers: worker.clone(), missed_rows, calls: Mutex::default() };
+        let ports = Ports {
+            control: &worker,
+            catalog: &catalog,
+            ddl: &worker,
+            owners: &worker,
+            environment: &worker,
+        };
+        let request = Request {
+            object: &ObjectState::default(),
+            intent: build::intent(),
+            terms: Terms::default(),
+            inputs_digest: String::new(),
+        };
+        let report = block_on(reconcile(request, &mut Tracker::default(), &ports, || None, |_| {})).report;
+        assert_eq!((report.end, world.at(TARGET)), (End::Succeeded, vec![Some(NEW); 2]));
+        assert_eq!(*catalog.calls.lock().unwrap(), calls);
+    }
+}
