@@ -4,7 +4,7 @@ export CARGO_TERM_COLOR ?= auto
 # A missing program or an unreachable registry is named before anything is built, also with `make -j`.
 .NOTPARALLEL:
 
-.PHONY: help prerequisites demo test test-share test-full acceptance e2e-binary kind-up kind-down e2e-kind e2e-pods node node-down chaos soak mutants fuzz lint rules crds chart tools build image install bench clean-tools
+.PHONY: help prerequisites demo test test-oldest test-share test-full acceptance e2e-binary kind-up kind-down e2e-kind e2e-pods node node-down chaos soak mutants fuzz lint rules crds chart tools build image install bench clean-tools
 
 help:
 	@printf '%s\n' \
@@ -12,6 +12,7 @@ help:
 	  'make demo KEEP=1 empty servers that keep running, for the examples of the guides; SHARDS=2 makes them two shards' \
 	  'make kind-up     a kind cluster with ClickHouse pods, the operator and a sample table; make kind-down removes it' \
 	  'make test        the unit tests, the small model, the demo and the main cases on real servers (AREA=rebuild runs all cases of an area, ONLY="operator model" some suites)' \
+	  'make test-oldest the main cases of make test on ClickHouse 24.8' \
 	  'make test-share  the turn of the other tests that CI adds for this commit (TURN=0 is the upgrade from the last release, TURN=2 the newest engine)' \
 	  'make test-full   every suite at full size, with acceptance on both server lines, plus planted bugs, mutants, the image, the upgrade, Airflow and dlt (PART=model runs one part)' \
 	  'make acceptance  every scenario and field case on both server lines; writes target/acceptance-report.json' \
@@ -21,7 +22,7 @@ help:
 	  'make node        an empty kind cluster on the local images, for KUBECONFIG=target/node/kubeconfig; make node-down ends it' \
 	  'make chaos       publications while everything is killed and cut, on seeds 1 to 3 (CHAOS_SEEDS=1..40 runs more)' \
 	  'make soak        hours of it: large model configurations, 200,000 simulated runs, 400 tables against plain SQL, chaos on seeds 1 to 40' \
-	  'make mutants     which changes of the protocol crate no test notices (ONLY="authority/mod.rs" tries one file)' \
+	  'make mutants     which changes of the protocol crate no test notices (ONLY="authority/" tries one folder or file)' \
 	  'make fuzz        our parsers under libFuzzer, for 10 minutes each (FUZZ_SECONDS=60 sets another time, ONLY=files runs one target)' \
 	  'make image       the static binary in an image of its own, IMAGE=name:tag (docs/operations/deployment.md)' \
 	  'make install     builds and pushes IMAGE=registry/name:tag, and installs the chart in the current context of kubectl' \
@@ -63,6 +64,9 @@ demo: tools build
 test: prerequisites
 	@env -u E2E_FULL tools/test --setup $(ONLY)
 	@$(if $(ONLY)$(AREA),,tools/check-suites target/suites.ran tools/suites.expected)
+
+test-oldest: prerequisites
+	@env -u E2E_FULL E2E_LINE=24.8 E2E_DEFAULT=1 tools/test --setup build acceptance
 
 test-share: prerequisites
 	@env -u E2E_FULL tools/test --setup build share

@@ -9,8 +9,8 @@ const MOST_BY_DEFAULT: usize = 60;
 const LINES: [Lane; 2] = [Lane::V25_8, Lane::V24_8];
 
 enum Scope {
-    /// The cases that opted in.
-    Default,
+    /// The cases that opted in, on one line.
+    Default(Lane),
     /// What the default run leaves out: the other cases, and its own on 24.8.
     Remaining,
     /// Every case, on one line.
@@ -36,7 +36,8 @@ impl Selection {
         } else if Lane::own_binary().is_some() {
             Scope::All(Lane::V25_8)
         } else if let Some(line) = variable("E2E_LINE") {
-            Scope::All(LINES.into_iter().find(|lane| lane.name() == line).expect("E2E_LINE is 25.8 or 24.8"))
+            let lane = LINES.into_iter().find(|lane| lane.name() == line).expect("E2E_LINE is 25.8 or 24.8");
+            if variable("E2E_DEFAULT").is_some() { Scope::Default(lane) } else { Scope::All(lane) }
         } else if variable("E2E_FULL").is_some() {
             Scope::Full
         } else if filter.is_some() || areas.is_some() {
@@ -44,7 +45,7 @@ impl Selection {
         } else if variable("E2E_SHARE").is_some() {
             Scope::Remaining
         } else {
-            Scope::Default
+            Scope::Default(Lane::V25_8)
         };
         Self { scope, areas, filter }
     }
@@ -73,7 +74,7 @@ impl Selection {
             self.areas.as_ref().is_none_or(|areas| areas.split_whitespace().any(|it| it == "rebuild"));
         let lanes = match self.scope {
             _ if !is_in_area => Vec::new(),
-            Scope::Default | Scope::Foreign => Vec::new(),
+            Scope::Default(_) | Scope::Foreign => Vec::new(),
             Scope::Remaining => vec![Lane::V25_8],
             Scope::All(line) => vec![line],
             Scope::Full => LINES.to_vec(),
@@ -92,7 +93,7 @@ impl Selection {
             return false;
         }
         match self.scope {
-            Scope::Default => case.by_default && lane == Lane::V25_8,
+            Scope::Default(line) => case.by_default && lane == line,
             Scope::Remaining if case.by_default => lane == Lane::V24_8,
             Scope::Remaining => lane == Lane::V25_8,
             Scope::All(line) => lane == line,

@@ -73,9 +73,7 @@ pub fn assert_compared_today(env: &Environment, status: &Value) {
         .iter()
         .find(|it| it.statement.kind == StatementKind::Exchange && it.statement.text.contains("shop"))
         .unwrap();
-    assert!(
-        sent.iter().any(|it| it.sequence < exchange.sequence && it.statement.text.contains("__our_stored"))
-    );
+    assert!(sent.iter().any(|it| it.sequence < exchange.sequence && it.statement.text.contains("_stored")));
 }
 
 impl Upgrade {

@@ -2,7 +2,6 @@
 
 use crate::clickhouse::sql::creations::reads;
 use crate::clickhouse::stack::Stack;
-use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
 use publication_protocol::admission::age::{Creation, Creations};
 use publication_protocol::admission::writes::LastWrite;
@@ -95,20 +94,23 @@ impl Table<'_> {
     }
 }
 
+/// What one member shows of each table.
+pub(super) type OfMember = Vec<(Creation, Vec<LastWrite>)>;
+
 pub(super) async fn read(connection: &Connection, database: &str, tables: &[&str]) -> Creations {
-    let (members, failures) =
-        connection.at_each(|endpoint| one(connection, endpoint, database, tables)).await;
+    let reads = &reads(database, tables);
+    let one = |endpoint| async move { of_member(Stack::read(connection, endpoint, reads).await?) };
+    let (members, failures) = connection.at_each(one).await;
+    of_all(members, failures)
+}
+
+pub(super) fn of_all(members: Vec<OfMember>, failures: Vec<(String, ReadFailure)>) -> Creations {
     let (tables, writes): (_, Vec<_>) = members.into_iter().flatten().unzip();
     Creations { tables, writes: writes.concat(), failures }
 }
 
-async fn one(
-    connection: &Connection,
-    endpoint: &Endpoint,
-    database: &str,
-    tables: &[&str],
-) -> Result<Vec<(Creation, Vec<LastWrite>)>, ReadFailure> {
-    let mut stack = Stack::read(connection, endpoint, &reads(database, tables)).await?;
+/// Takes the rows of [`reads`].
+pub(super) fn of_member(mut stack: Stack) -> Result<OfMember, ReadFailure> {
     let tables: Vec<(String, String, i64)> = stack.rows()?;
     let replicas: Vec<Replica> = stack.rows()?;
     let partitions: Vec<Partition> = stack.rows()?;

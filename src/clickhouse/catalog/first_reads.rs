@@ -1,5 +1,6 @@
 //! Makes the reads with which admission and the last check begin, in as few requests as their order allows.
 
+use super::creations::OfMember;
 use super::members::{self, Depth};
 use super::{MemberCatalog, activity, creations};
 use crate::clickhouse::rows::CountRow;
@@ -17,19 +18,47 @@ use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::members::{MemberAnswer, MembersAnswer, MembersAsk};
 use std::time::{Duration, Instant};
 
-/// A count can take seconds, in which a write to the target would go unnoticed. Older last writes are therefore read again.
-const LAST_WRITES_VALID: Duration = Duration::from_millis(250);
+/// A count can take seconds, in which a write to the target would go unnoticed. The last writes are then read again.
+const LAST_WRITES_VALID: Duration = Duration::from_millis(500);
 
 impl MemberCatalog {
-    /// Reads the running writes, then the tables, and then their rows.
+    /// Reads the running writes, then the tables, and then their rows together with their last writes.
     pub(super) async fn in_order(&self, ask: &MembersAsk, beside: &Beside) -> FirstReads {
         let mut found = FirstReads::default();
         found.activity = self.activity_if_wanted(beside).await;
-        let creations = async { (self.creations_if_wanted(ask, beside).await, Instant::now()) };
-        let (members, (creations, read_at)) = join!(self.members(ask), creations);
-        found.members = members;
-        found.creations = creations.filter(|_| read_at.elapsed() < LAST_WRITES_VALID);
+        if !beside.creations {
+            found.members = self.members(ask).await;
+            return found;
+        }
+        let (each, failures) = self.connection.at_each(|endpoint| self.with_last_writes(endpoint, ask)).await;
+        let (members, written): (Vec<_>, Vec<_>) = each.into_iter().unzip();
+        let is_recent =
+            |(_, asked): &(_, Instant)| failures.is_empty() && asked.elapsed() < LAST_WRITES_VALID;
+        let written = written.into_iter().map(|it| it.filter(is_recent).map(|(tables, _)| tables));
+        found.creations = written.collect::<Option<_>>().map(|tables| creations::of_all(tables, Vec::new()));
+        found.members = MembersAnswer { members, failures };
         found
+    }
+
+    /// Also gives the time at which the last writes were asked for. If they cannot be read, a read of their own will say why.
+    async fn with_last_writes(
+        &self,
+        endpoint: &Endpoint,
+        ask: &MembersAsk,
+    ) -> Result<(MemberAnswer, Option<(OfMember, Instant)>), ReadFailure> {
+        let reads = sql::creations::reads(&ask.database, &members::names(ask));
+        let (of_tables, of_writes) = reads.split_at(2);
+        let (look, tables) = join!(
+            members::look(&self.connection, endpoint, ask, Depth::Whole),
+            Stack::read(&self.connection, endpoint, of_tables),
+        );
+        let (look, asked) = (look?.1, Instant::now());
+        let (counts, writes) = join!(
+            self.count_in_stack(endpoint, ask, false),
+            Stack::read(&self.connection, endpoint, of_writes)
+        );
+        let written = tables.and_then(|tables| creations::of_member(tables.then(writes?)));
+        Ok((self.member(endpoint, ask, look, &counts?).await?, written.ok().map(|it| (it, asked))))
     }
 
     /// Reads all of that and the preflight, with one request for each server.
@@ -59,25 +88,35 @@ impl MemberCatalog {
         ask: &MembersAsk,
         beside: &Beside,
     ) -> Result<MemberAnswer, ReadFailure> {
-        let name = ask.count_of.as_deref().unwrap_or_default();
-        let count = match beside.stored_rows {
-            true => [sql::stored_rows(&ask.database, &members::names(ask))],
-            false => [sql::count(&ask.database, name)],
-        };
-        let (look, counted) = join!(
+        let (look, counts) = join!(
             members::look(&self.connection, endpoint, ask, Depth::Whole),
-            Stack::read(&self.connection, endpoint, &count),
+            self.count_in_stack(endpoint, ask, beside.stored_rows),
         );
-        let counts: Vec<CountRow> = match counted {
+        self.member(endpoint, ask, look?.1, &counts?).await
+    }
+
+    async fn count_in_stack(
+        &self,
+        endpoint: &Endpoint,
+        ask: &MembersAsk,
+        stored_rows: bool,
+    ) -> Result<Vec<CountRow>, ReadFailure> {
+        let name = ask.count_of.as_deref().unwrap_or_default();
+        if stored_rows {
+            let reads = [sql::stored_rows(&ask.database, &members::names(ask))];
+            let of_each =
+                Stack::read(&self.connection, endpoint, &reads).await?.rows::<(CountRow, (String,))>()?;
+            return Ok(of_each
+                .into_iter()
+                .filter(|(_, (table,))| table == name)
+                .map(|(count, _)| count)
+                .collect());
+        }
+        match Stack::read(&self.connection, endpoint, &[sql::count(&ask.database, name)]).await {
             // The look says which table is missing.
-            Err(ReadFailure::NoTable) => Vec::new(),
-            counted if beside.stored_rows => {
-                let of_each = counted?.rows::<(CountRow, (String,))>()?.into_iter();
-                of_each.filter(|(_, (table,))| table == name).map(|(count, _)| count).collect()
-            }
-            counted => counted?.rows()?,
-        };
-        self.member(endpoint, ask, look?.1, &counts).await
+            Err(ReadFailure::NoTable) => Ok(Vec::new()),
+            counted => counted?.rows(),
+        }
     }
 
     async fn activity_if_wanted(&self, beside: &Beside) -> Option<ActivityAnswer> {

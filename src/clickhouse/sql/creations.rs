@@ -6,7 +6,8 @@ use super::{Inner, literal, literals};
 const BLOCK: &str = "greatest(max_block_number, toInt64(data_version))";
 const MODIFIED: &str = "toInt64(modification_time)";
 
-/// The tables, their Keeper paths, their partitions, and their nodes in Keeper. Joins would cost the server more than these reads.
+/// The tables, their Keeper paths, their partitions, and their nodes in Keeper. Only the last two change with a write.
+/// Joins would cost the server more than these reads.
 ///
 /// Inactive parts count as writes, because they are older than what they were merged into. An entry of the replication log stands for
 /// the partition to which it adds parts. `system.zookeeper` shows the default ensemble only.

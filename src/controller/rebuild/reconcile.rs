@@ -176,8 +176,13 @@ async fn run(
     let publication = ObjectRef::new(&request.publication).within(&request.owner.namespace);
     request.readiness = readiness(shared.caches.publications.get(&publication).as_deref());
     // By itself, a publication that its preflight has blocked looks again only after minutes, while the copy has to keep up.
-    if matches!(&request.readiness, Readiness::Objects(why) if why.is_about(Rule::B9) && why.severity == Severity::Block)
-    {
+    // So does one that waits for the copy, and the pass that ended the copy may have lost the answer to its write.
+    let is_due = match &request.readiness {
+        Readiness::Objects(why) => why.is_about(Rule::B9) && why.severity == Severity::Block,
+        Readiness::Admissible => memory.view.record.as_ref().is_some_and(|it| it.stage == Stage::Proved),
+        Readiness::Ready | Readiness::Failed(_) => false,
+    };
+    if is_due {
         shared.wake.publication_named(publication.clone());
     }
 

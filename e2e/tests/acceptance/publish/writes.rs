@@ -60,16 +60,17 @@ async fn has_ids(s: &Stage, ids: &str) -> Result<()> {
     on_every_replica(s, "SELECT id FROM orders ORDER BY id", ids).await
 }
 
-/// The last check reads the last writes before it counts the candidate's rows, which can take seconds.
+/// The last check reads the last writes together with the candidate's row count, which can take seconds.
 // proves: X-6, D-1
 async fn during_a_slow_count(s: &mut Stage) -> Result<()> {
     s.platform(refuse).await?;
     s.tables(true, 5).await?;
-    let count = s.fault(Fault::HoldAnswer, StatementKind::Select).containing("count()) AS rows FROM");
-    let count = s.env.rule(count)?;
+    let count = s.fault(Fault::HoldAnswer, StatementKind::Select).containing("count()) AS rows");
+    // The first two are those of admission.
+    let count = s.env.rule(count.nth(3))?;
     s.env.publish(&s.publication(5)).await?;
     count.reached(1, SOON).await?;
-    s.on_first("INSERT INTO {db}.orders (id) SELECT 77 + sleep(0.5)").await?;
+    s.on_first("INSERT INTO {db}.orders (id) SELECT 77 + sleep(0.6)").await?;
     count.release();
     s.env.wait_outcome(SPACE, &s.name(), "Failed", SOON).await?;
     s.everywhere_gives("SELECT count() FROM {db}.orders", "4").await

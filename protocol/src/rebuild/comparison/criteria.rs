@@ -11,13 +11,15 @@ use crate::rebuild::table::side::{Expiry, Family, Side};
 use crate::sql::data_type::{Kind, Type};
 use crate::sql::quoting::identifier;
 use crate::sql::values::{canonical, has_floats};
+use std::num::NonZeroU16;
 
 /// The aggregate functions whose results do not depend on the order of merges, apart from the rounding of floats.
 const UNORDERED: [&str; 7] = ["min", "max", "uniq", "uniqexact", "groupbitand", "groupbitor", "groupbitxor"];
 /// Each of these is one bit of a revision.
 const ITEMS_REVISION: u32 = 2;
 const TYPES_REVISION: u32 = 4;
-const JSON_REVISION: u32 = 8;
+/// The bits from here on have `json_version`.
+const JSON_SHIFT: u32 = 16;
 const HOUR_SECONDS: u64 = 3_600;
 /// The comparison groups rows by the hour of their TTL deadline, counted from the start of the rebuild. This last hour also takes all
 /// rows that expire later or never, and they are always compared.
@@ -46,8 +48,8 @@ pub struct Criteria {
     /// covered only their text.
     pub hashes_types: bool,
     /// A `JSON` column keeps its type, so its checksum takes the values as GROUP BY does, and need not print them. The result may
-    /// differ between versions of the server.
-    pub hashes_json_values: bool,
+    /// differ between versions of the server, so this is a hash of their version.
+    pub json_version: Option<NonZeroU16>,
     /// The new table's sorting key and partition key, as SQL over each table. The new table merges the rows that agree in these values.
     pub identity: Both<Vec<String>>,
     /// The target's partition key, as far as the candidate has its columns.
@@ -141,7 +143,7 @@ impl Criteria {
             is_corrected: has_floats || has_only_sums || !expiry.new.is_empty(),
             hashes_items: new.columns.iter().any(has_items),
             hashes_types: mapping.inserted.iter().any(Inserted::may_retype_values),
-            hashes_json_values: false,
+            json_version: None,
             may_join,
             has_only_sums,
             expiry,
@@ -166,14 +168,14 @@ impl Criteria {
         u32::from(self.is_corrected)
             + u32::from(self.hashes_items) * ITEMS_REVISION
             + u32::from(self.hashes_types) * TYPES_REVISION
-            + u32::from(self.hashes_json_values) * JSON_REVISION
+            + self.json_version.map_or(0, |it| u32::from(it.get()) << JSON_SHIFT)
     }
 
     /// Changes to the formula of a stored checksum. It is false if this release does not have that formula.
     pub(crate) fn follow_revision(&mut self, stored: u32) -> bool {
         self.hashes_items = stored & ITEMS_REVISION != 0;
         self.hashes_types = stored & TYPES_REVISION != 0;
-        self.hashes_json_values = stored & JSON_REVISION != 0;
+        self.json_version.take_if(|_| stored >> JSON_SHIFT == 0);
         self.revision() == stored
     }
 
@@ -320,13 +322,15 @@ mod tests {
             (1, Some((false, false))),
             (3, Some((true, false))),
             (7, Some((true, true))),
-            (11, Some((true, false))),
-            (17, None),
+            (9, None),
+            (3 + (5 << JSON_SHIFT), Some((true, false))),
+            (3 + (6 << JSON_SHIFT), None),
         ] {
             let mut criteria = Criteria {
                 is_corrected: true,
                 hashes_items: true,
                 hashes_types: true,
+                json_version: NonZeroU16::new(5),
                 ..Criteria::default()
             };
             let is_known = criteria.follow_revision(stored);

@@ -32,6 +32,7 @@ use crate::sql::parse::TableName;
 use crate::sql::quoting::identifier;
 use crate::sql::varying::is_clock;
 use crate::sql::walk::functions;
+use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
@@ -40,6 +41,7 @@ use feed::{Feed, Merged};
 use input::Input;
 use sharding::Sharding;
 use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroU16;
 
 /// Which rows of each part are copied. The rebalance of a CollapsingMergeTree needs two passes to keep the rows of a key in order
 /// (Y-14).
@@ -114,9 +116,12 @@ impl Method {
         self.skips_deleted_rows = servers.iter().any(|it| line(&it.version) < Some((25, 8)));
         // Older servers take the paths in the order in which a part stores them.
         let has_one_version = servers.windows(2).all(|two| two[0].version == two[1].version);
-        self.criteria.hashes_json_values = has_one_version
-            && !self.skips_deleted_rows
-            && self.mapping.inserted.iter().any(Inserted::is_unchanged_json);
+        let has_json = self.mapping.inserted.iter().any(Inserted::is_unchanged_json);
+        let sorting = servers.first().filter(|_| has_json && has_one_version && !self.skips_deleted_rows);
+        self.criteria.json_version = sorting.map(|it| {
+            let digest = Digest::of_bytes(it.version.as_bytes());
+            NonZeroU16::MIN | u16::from_be_bytes([digest.bytes()[0], digest.bytes()[1]])
+        });
         self.views_mut().iter_mut().for_each(|view| view.adapt_to(servers, newer_settings, threads));
         if let Pass::Staying { after } = &mut self.pass {
             after.adapt_to(servers, newer_settings, threads);

@@ -25,7 +25,7 @@ fn of_row<'a>(method: &Method, columns: impl Iterator<Item = &'a Inserted>, of_c
     for inserted in columns.filter(|it| it.column.has_stable_value()) {
         let (name, data_type) = (identifier(&inserted.column.name), &inserted.column.data_type);
         let value = if of_candidate { name.clone() } else { inserted.value() };
-        arguments.push(match method.criteria.hashes_json_values && inserted.is_unchanged_json() {
+        arguments.push(match method.criteria.json_version.is_some() && inserted.is_unchanged_json() {
             true => json_values(&value),
             false => argument(&value, data_type, method.criteria.hashes_items),
         });

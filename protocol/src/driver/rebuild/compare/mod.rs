@@ -164,7 +164,7 @@ impl Comparer {
     async fn compare(&mut self, step: &mut Comparing<'_, '_, impl Statements + Rows>) -> Step<bool> {
         step.copy.shortcuts.has_compared = true;
         let corrections = std::mem::replace(&mut self.corrections, step.run.record.corrections);
-        let hashing = step.copiers.iter().filter(|_| step.method.criteria.hashes_json_values);
+        let hashing = step.copiers.iter().filter(|_| step.method.criteria.json_version.is_some());
         let versions =
             std::mem::replace(&mut self.versions, hashing.map(|it| it.server.version.clone()).collect());
         if (corrections != self.corrections && !step.method.dictionaries.is_empty())
