@@ -1,4 +1,4 @@
-"""Tries mutants: only the tests that reach one run, the quickest first, until one fails."""
+"""Tries mutants: only the tests that reach one run, the likeliest first, until one fails."""
 import collections
 import os
 import re
@@ -13,6 +13,7 @@ CPU_SECONDS_MIN, CPU_FACTOR, WALL_FACTOR = 3, 5, 4
 MEMORY_BYTES_MAX = 4 << 30
 # A test that takes longer has a run of its own, after the others.
 QUICK_SECONDS = 0.2
+RUN_TESTS_MAX = 40
 # They explore for long.
 LEFT_OUT = ("model::", "interleave::")
 
@@ -57,17 +58,24 @@ def record(executables):
     return sorted(tests, key=lambda test: test.seconds)
 
 
-def steps(tests):
-    """The runs, the quickest first: one for all quick tests of a binary, one for each slow test."""
-    groups = collections.defaultdict(list)
-    for test in tests:
-        groups[test.binary, test.name if test.seconds >= QUICK_SECONDS else None].append(test)
-    return sorted(groups.values(), key=lambda group: sum(test.seconds for test in group))
+def steps(tests, likely):
+    """The runs. A run does not end at its first failure, so they start small: the likely tests, then the quick ones that reach the
+    fewest functions, and last one run for each slow test."""
+    quick = sorted((test for test in tests if test.seconds < QUICK_SECONDS),
+                   key=lambda test: (likely.index(test) if test in likely else len(likely), len(test.reached)))
+    size = 1
+    while quick:
+        groups = collections.defaultdict(list)
+        for test in quick[:size]:
+            groups[test.binary].append(test)
+        yield from groups.values()
+        quick, size = quick[size:], min(3 * size, RUN_TESTS_MAX)
+    yield from ([test] for test in sorted(tests, key=lambda test: test not in likely) if test.seconds >= QUICK_SECONDS)
 
 
-def catch(executables, tests, number, likely=None):
-    """The test that fails with this mutant and whether it came to its end; None if none does. `likely` is tried first."""
-    for group in [*([[likely]] if likely else []), *steps(test for test in tests if test != likely)]:
+def catch(executables, tests, number, likely=()):
+    """The test that fails with this mutant and whether it came to its end; None if none does. `likely` are tried first."""
+    for group in steps(tests, likely):
         names, seconds = [test.name for test in group], sum(test.seconds for test in group)
         failed = run(executables[group[0].binary], names, seconds, MUTANT=str(number))
         if failed is not None:
