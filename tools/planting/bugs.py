@@ -34,7 +34,7 @@ class Bug:
     description: str
     edits: tuple[Edit, ...]
     caught_by: str | None = None
-    model: bool = False
+    model: str | None = None
 
     def __str__(self) -> str:
         return f"{self.rule:5} {self.name}: {self.description}"

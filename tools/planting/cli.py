@@ -29,7 +29,7 @@ def show(bug: Bug, failures: list[Failure]) -> None:
         print("       No test fails. Write one that does.")
     elif not satisfied(bug, failures):
         print("       The model checker does not find this bug.")
-    elif all(failure.test != bug.caught_by for failure in failures):
+    elif not bug.model and all(failure.test != bug.caught_by for failure in failures):
         print(f'       To make the next run faster, set caught_by = "{failures[0].test}" in {bug.file.relative_to(ROOT)}')
     sys.stdout.flush()
 

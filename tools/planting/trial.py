@@ -22,6 +22,7 @@ class Selection:
 
     binary: str
     arguments: tuple[str, ...] = ()
+    configuration: str | None = None
 
 
 @dataclass(frozen=True)
@@ -47,12 +48,14 @@ class Tests:
             for line in self.execute(Selection(binary, ("--list",)), "").stdout.splitlines()
             if line.endswith(": test")
         }
-        self.passing: set[str] = set()
+        self.passing: set[tuple[str, str | None]] = set()
         self.control_lock = threading.Lock()
 
     def execute(self, selection: Selection, bug: str) -> subprocess.CompletedProcess[str]:
         command = [str(self.executables[selection.binary]), *selection.arguments, "--test-threads", "2"]
         env = {**os.environ, VARIABLE: bug, "RUST_BACKTRACE": "0", "INSTA_UPDATE": "no", "INSTA_WORKSPACE_ROOT": str(TREE)}
+        if selection.configuration:
+            env["MODEL"] = selection.configuration
         return subprocess.run(
             command, cwd=TREE / "protocol", env=env, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=SECONDS_MAX
         )
@@ -69,20 +72,20 @@ class Tests:
         """The first test that fails with the bug. That test must pass without it."""
         failure = next(iter(self.failures(selection, bug.name)), None)
         if failure:
-            self.require_pass_without_bug(failure)
+            self.require_pass_without_bug(failure, selection.configuration)
         return failure
 
-    def require_pass_without_bug(self, failure: Failure) -> None:
+    def require_pass_without_bug(self, failure: Failure, configuration: str | None) -> None:
         with self.control_lock:
-            if failure.test in self.passing:
+            if (failure.test, configuration) in self.passing:
                 return
             try:
-                control = self.execute(Selection(failure.binary, (failure.test, "--exact")), "")
+                control = self.execute(Selection(failure.binary, (failure.test, "--exact"), configuration), "")
             except subprocess.TimeoutExpired as error:
                 raise PlantingError(f"{failure.test} does not end within {SECONDS_MAX} s without any bug") from error
             if control.returncode != 0:
                 raise PlantingError(f"{failure.test} fails without any bug:\n{control.stdout}")
-            self.passing.add(failure.test)
+            self.passing.add((failure.test, configuration))
 
     def recorded(self, bug: Bug) -> list[Selection]:
         """The tests whose names begin with `caught_by`."""
@@ -91,13 +94,22 @@ class Tests:
         return [Selection(binary, ("--exact", *tests)) for binary in binaries]
 
     def try_bug(self, bug: Bug, every_layer: bool) -> list[Failure]:
-        """Tries the recorded test, then each layer, until a test fails. With `model = true`, a test of the model must fail too."""
+        """Tries the recorded test, then each layer, until a test fails. A bug with `model` must fail the model too."""
         caught: list[Failure] = []
+        if bug.model and not every_layer and (failure := self.catch(of_model(bug.model), bug)):
+            return [failure]
         for selection in [*LAYERS, CRASH_POINTS] if every_layer else [*self.recorded(bug), *LAYERS]:
             needed = every_layer or not caught or (selection == MODEL and not satisfied(bug, caught))
             if needed and (failure := self.catch(selection, bug)):
                 caught.append(failure)
         return caught
+
+
+def of_model(configuration: str) -> Selection:
+    """One configuration takes seconds, and all of them minutes."""
+    if configuration == "sets":
+        return Selection("lib", ("model::sets::",))
+    return Selection("lib", ("model::tests::configurations_are_exhausted", "--exact"), configuration)
 
 
 def satisfied(bug: Bug, caught: list[Failure]) -> bool:
