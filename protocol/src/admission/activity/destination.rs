@@ -114,3 +114,40 @@ fn strip<'a>(tokens: &'a [Token], words: &[&str]) -> Option<&'a [Token]> {
 fn after<'a>(tokens: &'a [Token], words: &[&str]) -> Option<&'a [Token]> {
     (0..tokens.len()).find_map(|at| strip(&tokens[at..], words))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn query(head: &str) -> RunningQuery {
+        RunningQuery { head: head.into(), database: "current".into(), ..RunningQuery::default() }
+    }
+
+    #[test]
+    fn the_rest_of_an_insert_begins_after_its_table_or_table_function() {
+        for (head, rest) in [
+            ("INSERT INTO t (a, b) VALUES", "(a, b) VALUES"),
+            ("INSERT INTO db.t SELECT a FROM u", "SELECT a FROM u"),
+            ("INSERT INTO TABLE db.t FORMAT CSV", "FORMAT CSV"),
+            ("INSERT INTO FUNCTION remote(h, db, t) (a) VALUES", "(a) VALUES"),
+            ("INSERT INTO TABLE FUNCTION cluster(c, currentDatabase(), t) FORMAT CSV", "FORMAT CSV"),
+            ("SELECT a FROM t", ""),
+        ] {
+            assert_eq!(after_destination(&query(head)), lex(rest), "{head}");
+        }
+    }
+
+    #[test]
+    fn an_alter_or_a_truncate_names_its_table_with_or_without_a_database() {
+        for (head, table) in [
+            ("ALTER TABLE db.t DROP PARTITION p", Some("db.t")),
+            ("ALTER TABLE t MOVE PARTITION p TO TABLE db.u", Some("current.t")),
+            ("TRUNCATE TABLE IF EXISTS db.t", Some("db.t")),
+            ("TRUNCATE t", Some("current.t")),
+            ("ALTER USER u DEFAULT ROLE r", None),
+        ] {
+            let found = altered(&query(head)).map(|it| format!("{}.{}", it.database, it.table));
+            assert_eq!(found.as_deref(), table, "{head}");
+        }
+    }
+}

@@ -128,3 +128,67 @@ fn may_be(destination: &TableName, table: &TableName) -> bool {
     destination.table == table.table
         && (destination.database.is_empty() || destination.database == table.database)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::admission::activity::Forwarder;
+    use crate::types::identity::ServerUuid;
+
+    fn table(name: &str) -> TableName {
+        TableName { database: "db".into(), table: name.into() }
+    }
+
+    fn names<'a>(tables: impl IntoIterator<Item = &'a TableName>) -> Vec<&'a str> {
+        tables.into_iter().map(|it| it.table.as_str()).collect()
+    }
+
+    /// Rows go from `buffer` to `raw`, and through two views to `end`. That has one view with TO, and one without.
+    fn inlets() -> Inlets {
+        let server = ServerUuid::parse("00000000-0000-0000-0000-000000000001").expect("a UUID");
+        let mut its = MemberActivity::idle(server);
+        for (from, view) in [("raw", "clean"), ("staged", "load"), ("end", "sum"), ("end", "inner")] {
+            its.triggers.push((table(from), table(view)));
+        }
+        for (name, clause) in [
+            ("buffer", "Buffer(db, raw, 1)"),
+            ("clean", "CREATE MATERIALIZED VIEW db.clean TO db.staged"),
+            ("load", "CREATE MATERIALIZED VIEW db.load TO db.end"),
+            ("sum", "CREATE MATERIALIZED VIEW db.sum TO db.totals"),
+            ("inner", "CREATE MATERIALIZED VIEW db.inner"),
+        ] {
+            its.forwarders.push(Forwarder { name: table(name), clause: clause.into() });
+        }
+        Inlets::of(table("end"), [&its])
+    }
+
+    #[test]
+    fn only_the_views_of_that_table_are_counted() {
+        assert_eq!(["totals", "raw", "end"].map(|name| inlets().views_of(&table(name))), [0, 1, 2]);
+    }
+
+    #[test]
+    fn the_end_feeds_the_tables_of_its_views_and_a_view_without_to_stands_for_its_own() {
+        assert_eq!(names(&inlets().fed_by_end()), ["inner", "totals"]);
+    }
+
+    #[test]
+    fn a_view_fills_everything_after_it_even_beyond_the_end() {
+        assert_eq!(names(&inlets().filled_by(&table("load"))), ["end", "inner", "load", "sum", "totals"]);
+    }
+
+    #[test]
+    fn rows_are_followed_up_to_the_table_that_stops_them_or_to_the_end() {
+        let (inlets, start) = (inlets(), table("raw"));
+        assert_eq!(names(inlets.reached_from(&start, |it| it.table == "staged")), ["clean", "raw", "staged"]);
+        assert_eq!(names(inlets.reached_from(&start, |_| false)), ["clean", "end", "load", "raw", "staged"]);
+    }
+
+    #[test]
+    fn a_distance_counts_every_step_to_the_end() {
+        let inlets = inlets();
+        let distances = inlets.distances();
+        let way = ["buffer", "raw", "clean", "staged", "load", "end"];
+        assert_eq!(way.map(|name| distances[&table(name)]), [5, 4, 3, 2, 1, 0]);
+    }
+}

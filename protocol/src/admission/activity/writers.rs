@@ -78,3 +78,30 @@ fn summary(writers: &BTreeSet<String>, member: &str) -> Option<String> {
         more => format!("{first} and {more} more on {member}"),
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::admission::activity::QueuedInsert;
+    use crate::types::finding::Severity;
+    use crate::types::identity::ServerUuid;
+
+    // proves: N-3
+    #[test]
+    fn only_a_view_of_the_target_itself_makes_its_writers_waited_for() {
+        let names = Names::new("c", "db", "t", "t__pub_1").expect("good names");
+        let name = |database: &str, table: &str| TableName { database: database.into(), table: table.into() };
+        for (source, severity) in [
+            (name("db", "t"), Severity::Wait),
+            (name("db", "other"), Severity::Warn),
+            (name("other", "t"), Severity::Warn),
+        ] {
+            let server = ServerUuid::parse("00000000-0000-0000-0000-000000000001").expect("a UUID");
+            let mut its = MemberActivity::idle(server);
+            its.queued.push(QueuedInsert { table: name("db", "t"), id: "q".into() });
+            its.triggers.push((source.clone(), name("db", "view")));
+            let found = findings(&names, &[("h1".into(), &its)]);
+            assert_eq!(Vec::from_iter(found.iter().map(|it| it.severity)), [severity], "{source:?}");
+        }
+    }
+}

@@ -334,3 +334,6 @@ impl<'a> Subject<'a> {
         })
     }
 }
+
+#[cfg(test)]
+mod tests;

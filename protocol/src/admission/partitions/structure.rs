@@ -90,3 +90,85 @@ fn granules(target: &[Token], source: &[Token], fixed_by_default: bool) -> Optio
     };
     differing.map(|suffix| format!("its index_granularity{suffix} differs"))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn pair(target: PartedTable, source: PartedTable) -> MemberPartitions {
+        MemberPartitions { target, source, ..MemberPartitions::default() }
+    }
+
+    fn pairs(list: &[(&str, &str)]) -> Vec<(String, String)> {
+        list.iter().map(|(name, value)| ((*name).into(), (*value).into())).collect()
+    }
+
+    fn engine(clauses: &str) -> PartedTable {
+        PartedTable { engine_full: format!("MergeTree {clauses}"), ..PartedTable::default() }
+    }
+
+    // proves: T-2
+    #[test]
+    fn a_column_that_is_missing_extra_or_of_another_type_is_named() {
+        let table =
+            |columns: &[(&str, &str)]| PartedTable { columns: pairs(columns), ..PartedTable::default() };
+        let (id, day) = (("id", "UInt64"), ("day", "Date"));
+        for (source, expected) in [
+            (vec![id, day], None),
+            (vec![id, ("day", "Date32")], Some("column day is Date32, not Date")),
+            (vec![id], Some("it lacks column day")),
+            (vec![id, day, ("note", "String")], Some("it has the extra column note")),
+        ] {
+            assert_eq!(difference(&pair(table(&[id, day]), table(&source))).as_deref(), expected);
+        }
+    }
+
+    // proves: T-2
+    #[test]
+    fn a_column_in_another_time_zone_is_named() {
+        let table =
+            |zone| PartedTable { zones: pairs(&[("at", "UTC"), ("seen", zone)]), ..PartedTable::default() };
+        assert_eq!(other_zone(&pair(table("UTC"), table("UTC"))), None);
+        let found = other_zone(&pair(table("UTC"), table("Asia/Tokyo"))).expect("a difference");
+        assert!(found.starts_with("column seen is in time zone Asia/Tokyo, not UTC"), "{found}");
+    }
+
+    // proves: T-2
+    #[test]
+    fn keys_must_be_written_alike_apart_from_parentheses() {
+        for (source, expected) in [
+            ("PARTITION BY day ORDER BY id", None),
+            ("PARTITION BY (day) ORDER BY (id) TTL day + toIntervalDay(1)", None),
+            ("PARTITION BY day ORDER BY id DESC", Some("it has another text in the clause ORDER BY")),
+            ("PARTITION BY tuple(day) ORDER BY id", Some("it has another text in the clause PARTITION BY")),
+            ("PARTITION BY day PRIMARY KEY id ORDER BY id", Some("it has the extra clause PRIMARY KEY")),
+            ("ORDER BY id", Some("it lacks the clause PARTITION BY")),
+        ] {
+            let its = pair(engine("PARTITION BY day ORDER BY id"), engine(source));
+            assert_eq!(difference(&its).as_deref(), expected, "{source}");
+        }
+    }
+
+    // proves: T-2
+    #[test]
+    fn fixed_granules_need_the_same_size_and_a_target_with_them_takes_no_others() {
+        let (fixed, adaptive) = (", index_granularity_bytes = 0", ", index_granularity_bytes = 1024");
+        let (size, kind) =
+            (Some("its index_granularity differs"), Some("its index_granularity_bytes differs"));
+        let table = |(rows, more): (u32, &str)| {
+            engine(&format!("ORDER BY id SETTINGS index_granularity = {rows}{more}"))
+        };
+        for (target, source, fixed_granules, expected) in [
+            ((8192, ""), (64, ""), false, None),
+            ((8192, ""), (64, ""), true, size),
+            ((8192, adaptive), (64, adaptive), true, None),
+            ((8192, ""), (64, fixed), false, size),
+            ((8192, ""), (8192, fixed), false, None),
+            ((8192, fixed), (8192, fixed), false, None),
+            ((8192, fixed), (8192, ""), false, kind),
+        ] {
+            let its = MemberPartitions { fixed_granules, ..pair(table(target), table(source)) };
+            assert_eq!(difference(&its).as_deref(), expected, "{target:?} {source:?} {fixed_granules}");
+        }
+    }
+}

@@ -41,3 +41,54 @@ pub(crate) fn reads(view: &Definition, table: &TableName) -> bool {
 pub(crate) fn merges(tokens: &[Token], own: &str, table: &TableName) -> bool {
     Pattern::all_in(tokens, own).iter().any(|it| it.matches(table) || it.is_unreadable(&table.database))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sql::lexer::lex;
+
+    fn table(name: &str) -> TableName {
+        TableName { database: "db".into(), table: name.into() }
+    }
+
+    // proves: N-9
+    #[test]
+    fn a_configured_dictionary_is_a_reader_only_of_its_source() {
+        let configured = [
+            ("whole", "ClickHouse: db.t"),
+            ("filtered", "ClickHouse: db.t, where: id > 0"),
+            ("unrelated", "ClickHouse: db.u"),
+            ("foreign", "MySQL: db.t"),
+        ]
+        .map(|(name, source)| ConfiguredDictionary { name: name.into(), source: source.into() });
+        let readers = readers_of(&table("t"), &[], &configured);
+        assert_eq!(Vec::from_iter(readers.iter().map(shown)), ["db.t", ".whole", ".filtered"]);
+    }
+
+    #[test]
+    fn a_view_reads_what_it_selects_from_or_looks_up_and_anything_if_its_text_is_hidden() {
+        for (text, expected) in [
+            ("CREATE VIEW db.v AS SELECT id FROM db.t", true),
+            ("CREATE VIEW db.v AS SELECT dictGet('db.t', 'name', id) FROM db.u", true),
+            ("CREATE VIEW db.v AS SELECT id FROM db.u", false),
+            ("", true),
+        ] {
+            let view = Definition { name: table("v"), engine: "View".into(), create_query: text.into() };
+            assert_eq!(reads(&view, &table("t")), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_merge_call_may_read_a_table_of_its_database_if_its_pattern_matches_or_is_computed() {
+        for (call, expected) in [
+            ("merge('^t')", true),
+            ("merge('db', '^t')", true),
+            ("merge('db', concat('^', 'u'))", true),
+            ("merge('db', '^u')", false),
+            ("merge('other', '^t')", false),
+            ("merge('other', concat('^', 't'))", false),
+        ] {
+            assert_eq!(merges(&lex(call), "db", &table("t")), expected, "{call}");
+        }
+    }
+}

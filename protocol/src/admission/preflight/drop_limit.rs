@@ -85,3 +85,40 @@ impl RetainedSizes {
         read_failures(&self.failures)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::types::canonical::Digest;
+
+    // proves: G-3
+    #[test]
+    fn a_retained_table_is_kept_only_above_a_limit_that_is_set() {
+        let kept = Retained {
+            operation: Digest::of_bytes(b"operation"),
+            name: "t__retired_1".into(),
+            until_ms: 0,
+            identities: Vec::new(),
+            partitions: Vec::new(),
+            placed: false,
+            rebuilt: false,
+            rows_moved: false,
+        };
+        for (whole, rule) in
+            [((99, 100), None), ((100, 100), None), ((101, 100), Some("G-3")), ((101, 0), None)]
+        {
+            let size = RetainedSize { table: kept.name.clone(), whole, ..RetainedSize::default() };
+            let sizes = RetainedSizes { tables: vec![size], failures: Vec::new() };
+            assert_eq!(sizes.against(&kept).map(|it| it.rule), rule, "{whole:?}");
+        }
+    }
+
+    // proves: B-2
+    #[test]
+    fn a_member_that_reported_no_sizes_is_a_finding() {
+        let mut sizes = RetainedSizes::default();
+        assert_eq!(sizes.unread(), None);
+        sizes.failures.push(("h2:8123".into(), ReadFailure::Unavailable));
+        assert_eq!(sizes.unread().map(|it| it.code), Some(ErrorCode::EndpointUnavailable));
+    }
+}

@@ -54,3 +54,115 @@ fn obstacle(names: &Names, facts: &MemberFacts) -> Option<String> {
         format!("it is above max_table_size_to_drop ({limit}); raise the limit, or drop it yourself")
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::admission::Bound;
+    use crate::admission::preflight::{ConfiguredDictionary, Grant, Limits, TableUse};
+    use crate::observation::generation::GenerationIdentity;
+    use crate::observation::inventory::{Inventory, Member};
+    use crate::types::canonical::Digest;
+    use crate::types::identity::{ServerUuid, TableUuid};
+
+    const UUID: &str = "00000000-0000-0000-0000-000000000001";
+
+    fn names() -> Names {
+        Names::new("c", "db", "t", "t__pub_1").expect("good names")
+    }
+
+    fn table(name: &str) -> TableName {
+        TableName { database: "db".into(), table: name.into() }
+    }
+
+    /// Checks a leftover of 100 bytes on one member, where only `change` can put something in the way.
+    fn checked(change: impl FnOnce(&mut MemberFacts)) -> Result<(), Finding> {
+        let server_uuid = ServerUuid::parse(UUID).expect("a UUID");
+        let member =
+            Member { shard: 1, replica: 1, host: "h1".into(), port: 9000, server_uuid: server_uuid.clone() };
+        let desired = GenerationIdentity {
+            uuid: TableUuid::parse(UUID).expect("a UUID"),
+            engine_digest: Digest::of_bytes(b"engine"),
+            schema_digest: Digest::of_bytes(b"schema"),
+            zookeeper_name: "default".into(),
+            zookeeper_path: "/tables/1".into(),
+        };
+        let inventory = Inventory { cluster: "c".into(), members: vec![member] };
+        let subject = Subject::of(&Bound { inventory, predecessor: None, desired, row_count: 1 });
+        let all = Grant {
+            grantee: "publisher".into(),
+            own: true,
+            access: "ALL".into(),
+            database: None,
+            table: None,
+            column: None,
+            revoked: false,
+            wildcard: false,
+        };
+        let mut facts = MemberFacts {
+            server_uuid,
+            server_version: "25.8".into(),
+            definitions: Vec::new(),
+            configured: Vec::new(),
+            tables: vec![TableUse { name: "t__pub_1".into(), bytes: 100, loading_dependents: Vec::new() }],
+            policies: Vec::new(),
+            grants: vec![all],
+            same_path: vec![table("t__pub_1")],
+            below_target: Vec::new(),
+            replicas: Vec::new(),
+            limits: Limits::default(),
+        };
+        change(&mut facts);
+        let answer = PreflightAnswer {
+            members: vec![facts],
+            failures: Vec::new(),
+            facade: table("control"),
+            backlog: Vec::new(),
+        };
+        check(&names(), &subject, &answer)
+    }
+
+    // proves: R-8
+    #[test]
+    fn a_leftover_is_asked_about_as_the_target_with_its_keeper_path_if_it_has_one() {
+        for (path, replaced) in [("/tables/1", Some("/tables/1")), ("", None)] {
+            let asked = ask(&names(), path);
+            assert_eq!((asked.target.as_str(), asked.replaced_path.as_deref()), ("t__pub_1", replaced));
+        }
+    }
+
+    // proves: R-8
+    #[test]
+    fn a_view_or_a_configured_dictionary_keeps_only_the_leftover_that_it_reads() {
+        for (source, rule) in [("db.t__pub_1", Some("R-8")), ("db.t", None)] {
+            let create_query = format!("CREATE VIEW db.v AS SELECT id FROM {source}");
+            let view = Definition { name: table("v"), engine: "View".into(), create_query };
+            assert_eq!(checked(|its| its.definitions.push(view)).err().map(|it| it.rule), rule, "{source}");
+            let dictionary =
+                ConfiguredDictionary { name: "d".into(), source: format!("ClickHouse: {source}") };
+            assert_eq!(
+                checked(|its| its.configured.push(dictionary)).err().map(|it| it.rule),
+                rule,
+                "{source}"
+            );
+        }
+    }
+
+    // proves: R-8
+    #[test]
+    fn a_leftover_is_kept_only_above_a_size_limit_that_is_set() {
+        for (limit, rule) in [(0, None), (99, Some("R-8")), (100, None)] {
+            let found = checked(|its| its.limits.drop_bytes_max = limit).err();
+            assert_eq!(found.map(|it| it.rule), rule, "{limit}");
+        }
+    }
+
+    // proves: B-4
+    #[test]
+    fn a_leftover_is_not_dropped_through_queue_entries_that_keep_no_settings() {
+        for (format, rule) in [(1, Some("B-4")), (2, None), (5, None)] {
+            let found = checked(|its| its.limits.entry_format = Some(format)).err();
+            assert_eq!(found.map(|it| it.rule), rule, "{format}");
+        }
+    }
+}
