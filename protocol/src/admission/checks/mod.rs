@@ -124,3 +124,6 @@ impl CheckTerms {
         self.bound || !self.list.is_empty() || self.approval == ApprovalNeed::Always
     }
 }
+
+#[cfg(test)]
+pub(super) mod tests;

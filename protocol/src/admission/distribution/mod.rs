@@ -231,3 +231,39 @@ pub(crate) fn outdated() -> Finding {
     let message = "distributeBy: the candidate, sharding key or weights may have changed since the rows were checked; checking again";
     Rule::P5.waits(ErrorCode::CandidateInvalid, message)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::admission::checks::tests::{inventory, names, server};
+
+    fn of(answer: &LayoutAnswer) -> Result<Distribution, Finding> {
+        let terms = Terms { distribute_by: Some("all".into()), ..Terms::default() };
+        Distribution::of(&names("t"), &ask(&names("t"), &terms).unwrap(), &inventory(&[1]), answer)
+    }
+
+    // proves: P-5
+    #[test]
+    fn only_a_denied_read_is_answered_with_the_grants() {
+        for (failure, remedy) in [(ReadFailure::AccessDenied, Some(GRANT)), (ReadFailure::Unavailable, None)]
+        {
+            let answer = LayoutAnswer { failures: vec![("h1".into(), failure)], ..LayoutAnswer::default() };
+            assert_eq!(of(&answer).unwrap_err().remedy, remedy);
+        }
+    }
+
+    // proves: P-5
+    #[test]
+    fn a_cluster_whose_weights_are_all_zero_is_refused() {
+        for (weight, refusal) in [(0, Some(ErrorCode::TargetInvalid)), (1, None)] {
+            let mut layout = Layout::default();
+            for (name, engine) in [("all", "Distributed('c', 'db', 't', id)"), ("t__pub_1", "MergeTree")] {
+                let create = format!("CREATE TABLE db.{name} (`id` Int32) ENGINE = {engine}");
+                layout.tables.insert(name.into(), (format!("uuid of {name}"), create));
+            }
+            layout.weights.insert(1, weight);
+            let answer = LayoutAnswer { members: [(server(1), layout)].into(), ..LayoutAnswer::default() };
+            assert_eq!(of(&answer).err().map(|finding| finding.code), refusal);
+        }
+    }
+}

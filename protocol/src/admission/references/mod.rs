@@ -73,3 +73,6 @@ pub fn introduce(tables: &mut [(&Names, &mut Terms)]) {
 fn shown(name: &TableName) -> String {
     format!("{}.{}", name.database, name.table)
 }
+
+#[cfg(test)]
+mod tests;
