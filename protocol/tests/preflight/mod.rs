@@ -1,5 +1,7 @@
 //! Grants, dependents, limits and server versions.
 
+mod advice;
+mod columns;
 mod findings;
 mod grants;
 mod hidden;

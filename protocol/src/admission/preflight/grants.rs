@@ -245,3 +245,43 @@ fn covers(grant: &Grant, on: Option<&TableName>) -> bool {
     fits(&grant.database, on.map(|t| t.database.as_str()), database_is_prefix)
         && fits(&grant.table, on.map(|t| t.table.as_str()), grant.wildcard)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn grant(access: &str) -> Grant {
+        Grant {
+            grantee: "publisher".into(),
+            own: true,
+            access: access.into(),
+            database: None,
+            table: None,
+            column: None,
+            revoked: false,
+            wildcard: false,
+        }
+    }
+
+    fn sees_the_log(grants: &[Grant]) -> bool {
+        let log = TableName { database: "system".into(), table: "query_log".into() };
+        holds(grants, "SHOW COLUMNS", &["SHOW"], &log)
+    }
+
+    #[test]
+    fn a_right_is_held_by_itself_through_its_group_or_through_all() {
+        for (access, is_held) in [("SHOW COLUMNS", true), ("SHOW", true), ("ALL", true), ("INSERT", false)] {
+            assert_eq!(sees_the_log(&[grant(access)]), is_held, "{access}");
+        }
+    }
+
+    #[test]
+    fn a_scope_covers_its_own_database_or_those_with_its_prefix() {
+        let scopes = [DatabaseScope::Name("mart".into()), DatabaseScope::Prefix("mart".into())];
+        for (database, covered) in
+            [("mart", [true, true]), ("mart_eu", [false, true]), ("smart", [false, false])]
+        {
+            assert_eq!(scopes.each_ref().map(|scope| scope.covers(database)), covered, "{database}");
+        }
+    }
+}
