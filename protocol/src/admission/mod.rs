@@ -367,3 +367,8 @@ pub(crate) fn unsuitable_database(database: &str, member: &str, engine: Option<&
     };
     Rule::B3.blocks(ErrorCode::TargetInvalid, format!("database: {database} {why}")).remedied(remedy)
 }
+
+#[cfg(test)]
+pub(crate) mod samples;
+#[cfg(test)]
+mod tests;

@@ -363,3 +363,6 @@ impl Redeemed {
         self.permit
     }
 }
+
+#[cfg(test)]
+mod tests;

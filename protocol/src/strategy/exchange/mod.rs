@@ -51,3 +51,6 @@ pub(crate) fn evidence(
     let (states, drift) = replica::member_states(record, answer);
     Evidence { states, drift, queues, healthy: cleanup_health::healthy(record, answer) }
 }
+
+#[cfg(test)]
+mod tests;
