@@ -81,7 +81,7 @@ const DEFINED: &[(&str, &str, &str, &str)] = &[
     (
         "Dictionary",
         "d",
-        "CREATE DICTIONARY db.d (`id` UInt64) PRIMARY KEY id SOURCE(CLICKHOUSE(TABLE 't')) LAYOUT(FLAT())",
+        "CREATE DICTIONARY db.d (`clickhouse` UInt64) PRIMARY KEY clickhouse SOURCE(CLICKHOUSE(TABLE 't')) LAYOUT(FLAT())",
         "dictionary db.d reads t on",
     ),
     (

@@ -174,7 +174,8 @@ pub(super) fn shown(name: &TableName) -> String {
 
 /// An argument of `CLICKHOUSE(…)`.
 fn argument<'a>(tokens: &'a [Token], key: &str) -> Option<&'a str> {
-    let at = tokens.iter().position(|token| token.is_word("CLICKHOUSE"))?;
+    let at =
+        tokens.windows(2).position(|two| two[0].is_word("CLICKHOUSE") && two[1] == Token::Symbol('('))?;
     let arguments = parenthesised(tokens.get(at + 1..)?)?;
     name_or_text(arguments.get(arguments.iter().position(|token| token.is_word(key))? + 1)?)
 }
