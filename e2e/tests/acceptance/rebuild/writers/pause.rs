@@ -185,10 +185,11 @@ pub async fn queued_insert(s: &mut Stage) -> Result<()> {
     // 24.8 finds the old table by its UUID, and that is still paused.
     expect("the error", &code(&answer), &Some(if s.lane == Lane::V24_8 { 252 } else { 741 }))?;
     s.on_first(INSERT).await?;
-    // The log is slow. The operator reports its progress meanwhile, each time after a read of the tables.
+    // The log is slow. The operator reports its progress meanwhile, each time after a read of its running statements.
     counting.reached(1, LONG).await?;
-    let reading =
-        s.env.rule(Rule::new(Fault::HoldRequest).containing("engine_full").containing(&s.database).nth(3))?;
+    let reading = s
+        .env
+        .rule(Rule::new(Fault::HoldRequest).containing("initial_query_id").containing(&s.database).nth(3))?;
     reading.reached(1, LONG).await?;
     reading.release();
     counting.release();

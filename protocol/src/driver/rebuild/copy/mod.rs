@@ -216,7 +216,10 @@ impl CopyState {
         method: &Method,
         snapshot: &TableSnapshot,
     ) -> Step<bool> {
-        if self.mover.has_moved_all || self.room.servers.values().all(|it| it.volumes.len() < 2) {
+        // With one volume nothing moves, but whoever decides on a manual cutover wants to see the new table's size.
+        let needs_no_figures =
+            !run.request.manual && self.room.servers.values().all(|it| it.volumes.len() < 2);
+        if self.mover.has_moved_all || needs_no_figures {
             return Ok(false);
         }
         let pairs = Pair::all(&run.record.names, snapshot)?;
