@@ -42,3 +42,6 @@ spec:
             - {name: CLICKHOUSE_FROM_PASSWORD, valueFrom: {secretKeyRef: {name: import-shop, key: from-password}}}
           resources: {requests: {cpu: 50m, memory: 64Mi}, limits: {memory: 256Mi}}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          # Where checksums differ, the rows are compared through temporary files.
+          volumeMounts: [{name: tmp, mountPath: /tmp}]
+      volumes: [{name: tmp, emptyDir: {}}]
