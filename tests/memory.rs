@@ -100,16 +100,16 @@ fn answer(stream: &TcpStream, server: u64, round: u64) {
         out.write_all(&[of_read]).unwrap();
         write_text(&mut out, json);
     };
-    row(0, "[1750000000000]");
+    row(0, "[1750000000000,[]]");
     for (at, table) in (0..).zip(TABLES) {
-        row(2, &format!(r#"["shop","{table}","{at}","ReplicatedMergeTree","",""]"#));
+        row(1, &format!(r#"["shop","{table}","{at}","ReplicatedMergeTree","",""]"#));
         let checksum = u64::MAX - 2 * (server / REPLICAS) - at;
         for block in (0..PARTS).rev() {
             let (id, rows) = (20_200_000 + block * PARTITIONS / PARTS, rows(server, round, block));
             let facts = format!(
                 r#""{id}_{block}_{block}_5_9000","{id}",{block},{block},{rows},1000000000,{checksum},0,false,true,0"#
             );
-            row(5, &format!(r#"["shop","{table}",9000,[{server},[{facts}]]]"#));
+            row(4, &format!(r#"["shop","{table}",9000,[{server},[{facts}]]]"#));
         }
     }
     out.flush().unwrap();

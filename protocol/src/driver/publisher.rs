@@ -3,10 +3,10 @@
 pub use crate::released::passes::{pass, reconcile, resume};
 
 use crate::admission::{Terms, failing_queue, is_behind};
-use crate::driver::examination::{Answer, Beside, FirstReads};
+use crate::driver::examination::Answer;
 use crate::driver::intent::Intent;
 use crate::driver::placement;
-use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Owners};
+use crate::driver::ports::{Beside, Catalog, ControlTable, Ddl, Environment, FirstReads, Owners};
 use crate::driver::{Driver, ObjectState, PortAnswer, PortCall, Report, Tick};
 use crate::observation::members::MembersAsk;
 use crate::sql::parse::TableName;

@@ -141,7 +141,7 @@ impl Process for Servers<'_> {
     async fn wait_for_the_publication(&self) {
         match &self.published {
             Some(published) => {
-                _ = tokio::time::timeout(PUBLICATION_WAIT, published.lock().await.changed()).await
+                _ = tokio::time::timeout(PUBLICATION_WAIT, published.lock().await.changed()).await;
             }
             None => tokio::time::sleep(PUBLICATION_POLL).await,
         }

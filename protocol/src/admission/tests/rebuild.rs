@@ -119,7 +119,7 @@ fn a_table_that_changes_during_the_pause_is_not_switched() {
         |it| it.parts.mutating = true,
         |it| {
             it.create_query =
-                "CREATE TABLE db.t (id UInt64, added String) ENGINE = MergeTree ORDER BY id".into()
+                "CREATE TABLE db.t (id UInt64, added String) ENGINE = MergeTree ORDER BY id".into();
         },
         |it| it.keeper_path = Some("/clickhouse/another".into()),
     ];

@@ -14,7 +14,7 @@ mod review;
 mod steps;
 
 pub(crate) use last_check::{Objection, last_check};
-pub use reads::{Answer, Beside, Facts, FirstReads, Read};
+pub use reads::{Answer, Facts, Read};
 pub use review::{
     Preview, Review, Standing, admission_ask, preview, review, review_references, review_with, where_placed,
     where_retained,

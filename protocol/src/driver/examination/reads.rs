@@ -31,31 +31,6 @@ pub enum Read {
     Snapshot(SnapshotRequest),
 }
 
-/// What is wanted beside a read of the tables.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Beside {
-    /// The running writes, which are read before the tables (N-2).
-    pub activity: bool,
-    /// A later step will need the creations of both tables. A catalog may leave them out.
-    pub creations: bool,
-    /// The same for the preflight. A catalog that answers it may make all reads in any order.
-    pub preflight: Option<PreflightAsk>,
-    /// A rebuild fills the candidate, so such a count must not read its rows.
-    pub stored_rows: bool,
-}
-
-/// The tables, and what was read beside them.
-#[derive(Debug, Default)]
-#[non_exhaustive]
-#[allow(missing_docs)]
-pub struct FirstReads {
-    pub members: MembersAnswer,
-    pub activity: Option<ActivityAnswer>,
-    pub creations: Option<Creations>,
-    pub preflight: Option<PreflightAnswer>,
-}
-
 /// The result of a [`Read`].
 #[derive(Debug)]
 #[allow(missing_docs)]

@@ -1,6 +1,7 @@
 //! Checks that the old table is still what the comparison has read, on every replica (Y-8).
 
-use super::compare::{Batch, Comparer, limit};
+use super::compare::{Batch, Comparer};
+use super::copy::comparison_limit;
 use super::failure::refused;
 use super::pair::sync;
 use super::port::{CountOf, Effort, Queries, RebuildPorts, Rows, Statements, Tables};
@@ -195,7 +196,7 @@ async fn judge(
                 (comparer.totals.parts_of_target(group), Reader { port: run.port, method, server });
             sums.follow(run.port, server, table).await?;
             match sums
-                .read(&reader, table, started_seconds, limit(run.request, None), Effort::default())
+                .read(&reader, table, started_seconds, comparison_limit(run.request, None), Effort::default())
                 .await
             {
                 Ok(Batch::Last | Batch::More) => {

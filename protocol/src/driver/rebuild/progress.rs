@@ -37,6 +37,8 @@ pub struct Meter {
     pub done: u64,
     pub total: u64,
     rows_per_minute: Option<u64>,
+    /// The spec's rate limit allows this many. The measured rate is higher at first, because the wait for a chunk comes after it.
+    pub(super) allowed_per_minute: Option<u64>,
     /// The rate counts from the first of these, and the second will take its place.
     since: Option<[Point; 2]>,
     updated_ms: u64,
@@ -72,8 +74,7 @@ impl Progress {
 
     fn expected_comparison_rate(&self) -> Option<u64> {
         let RowCost { nanoseconds, per_mille_of_copy } = self.throttled_cost.or(self.comparison_cost)?;
-        let of_copy =
-            scaled(MINUTE_NANOSECONDS, per_mille_of_copy, self.copy.rows_per_minute?.saturating_mul(1_000));
+        let of_copy = scaled(MINUTE_NANOSECONDS, per_mille_of_copy, self.copy.rate()?.saturating_mul(1_000));
         Some(MINUTE_NANOSECONDS / (nanoseconds + of_copy).max(1)).filter(|rate| *rate > 0)
     }
 
@@ -126,6 +127,10 @@ impl Meter {
         self.rows_per_minute.and(self.seconds_at(None))
     }
 
+    fn rate(&self) -> Option<u64> {
+        Some(self.rows_per_minute?.min(self.allowed_per_minute.unwrap_or(u64::MAX)).max(1))
+    }
+
     fn left(&self) -> u64 {
         self.total.saturating_sub(self.done)
     }
@@ -134,7 +139,7 @@ impl Meter {
         if self.left() == 0 {
             return Some(0);
         }
-        Some(scaled(self.left(), 60, self.rows_per_minute.or(assumed)?))
+        Some(scaled(self.left(), 60, self.rate().or(assumed)?))
     }
 }
 
@@ -154,6 +159,18 @@ mod tests {
         assert_eq!((progress.copy.seconds_left(), progress.seconds_left()), (Some(300), None));
         progress.comparison_cost = Some(RowCost { nanoseconds: 5_000_000, per_mille_of_copy: 50 });
         assert_eq!(progress.seconds_left(), Some(500));
+    }
+
+    #[test]
+    fn a_fast_first_chunk_does_not_hide_the_rate_limit() {
+        let throttled_cost = Some(RowCost { nanoseconds: 0, per_mille_of_copy: 500 });
+        let mut progress = Progress { throttled_cost, ..Progress::default() };
+        progress.comparison.total = 8_000;
+        progress.copy.allowed_per_minute = Some(6_000);
+        progress.copy.update(0, 4_000, 0);
+        assert_eq!(progress.seconds_left(), None);
+        progress.copy.update(1_000, 4_000, 2_000);
+        assert_eq!(progress.seconds_left(), Some(30 + 40));
     }
 
     #[test]

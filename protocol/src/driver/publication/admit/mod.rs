@@ -12,9 +12,8 @@ pub(super) mod upkeep;
 use super::{BACKOFF_DOUBLINGS_MAX, End, Held, Pass, PortAnswer, PortCall, Requeue, Stage, Then, Tick};
 use crate::admission::checks::Audit;
 use crate::admission::preflight::PreflightAsk;
-use crate::driver::examination::{
-    Answer, Beside, Examination, Examined, Facts, Purpose, Read, Topic, admission,
-};
+use crate::driver::examination::{Answer, Examination, Examined, Facts, Purpose, Read, Topic, admission};
+use crate::driver::ports::Beside;
 use crate::driver::publication::in_set::guest;
 use crate::driver::publication::observe::torn_reads::Confirming;
 use crate::record::FullSlot;

@@ -3,7 +3,8 @@
 use crate::admission::writes::Protected;
 use crate::authority::control_table::bound_to;
 use crate::authority::read::AuthorityRead;
-use crate::driver::examination::{Beside, Facts, Objection, last_check};
+use crate::driver::examination::{Facts, Objection, last_check};
+use crate::driver::ports::Beside;
 use crate::driver::publication::admit::{absence, add_reply, call_for, examination};
 use crate::driver::publication::{After, Pass, PortAnswer, Stage, Then, Tick};
 use crate::record::FullSlot;

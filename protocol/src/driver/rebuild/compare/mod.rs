@@ -17,7 +17,7 @@ mod step;
 mod summed;
 mod totals;
 
-pub(super) use part_sums::{Batch, limit};
+pub(super) use part_sums::Batch;
 
 use super::copier::Copier;
 use super::copy::{CopyState, correct, is_comparable};

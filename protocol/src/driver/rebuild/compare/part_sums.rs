@@ -6,7 +6,6 @@ use crate::driver::rebuild::copy::ReadRows;
 use crate::driver::rebuild::failure::Failure;
 use crate::driver::rebuild::port::{Comparison, Effort, Rows, Statements};
 use crate::driver::rebuild::reader::Reader;
-use crate::driver::rebuild::request::Request;
 use crate::observation::mutation::is_only_masked;
 use crate::observation::parts::{Part, Parts};
 use crate::observation::rebuild::{Server, Table};
@@ -16,8 +15,7 @@ use crate::types::canonical::Digest;
 use crate::types::finding::Finding;
 use std::collections::BTreeMap;
 
-/// What one statement reads at most.
-const SIZE_MAX: Size = Size { rows: 32 << 20, bytes: 2 << 30 };
+/// One statement reads at most this many parts.
 const PARTS_MAX: usize = 500;
 /// A throttled statement takes about this long.
 const THROTTLED_SECONDS: u64 = 10;
@@ -40,12 +38,6 @@ pub(in crate::driver::rebuild) enum Batch {
     More,
     /// A part is still there, and the `rebuildUser` does not see all its rows.
     Hidden,
-}
-
-/// What one statement may read. As it only reads, that is two chunks.
-pub(in crate::driver::rebuild) fn limit(request: &Request, max_chunk_rows: Option<u64>) -> Size {
-    let rows = request.threshold(SIZE_MAX.rows).min(max_chunk_rows.unwrap_or(u64::MAX).saturating_mul(2));
-    Size { rows, bytes: request.threshold(SIZE_MAX.bytes) }
 }
 
 impl PartSums {

@@ -1,10 +1,10 @@
 //! Compares tables whose rows add up over their parts. No row is selected by its block, so a partition is judged only while all
 //! its rows are copied. For one that gets inserts, that is in the pause.
 
-use super::part_sums::{self, Batch, PartSums};
+use super::part_sums::{Batch, PartSums};
 use super::step::{Comparing, Coverage, Difference, Progress, WHOLE_TABLE};
 use crate::driver::rebuild::copier::Copier;
-use crate::driver::rebuild::copy::Work;
+use crate::driver::rebuild::copy::{Work, comparison_limit};
 use crate::driver::rebuild::failure::hidden_rows;
 use crate::driver::rebuild::port::{Rows, Statements};
 use crate::driver::rebuild::reader::Reader;
@@ -61,7 +61,7 @@ impl Totals {
     async fn read(&mut self, step: &mut Comparing<'_, '_, impl Statements + Rows>) -> Step<Batch> {
         let (run, copiers) = (step.run, step.copiers);
         (0..copiers.len()).for_each(|at| _ = self.0.entry(at).or_default());
-        let limit = part_sums::limit(run.request, run.request.max_chunk_rows.filter(|_| !step.is_paused()));
+        let limit = comparison_limit(run.request, run.request.max_chunk_rows.filter(|_| !step.is_paused()));
         let mut reads = Vec::new();
         for ((&at, group), copier) in self.0.iter_mut().zip(copiers) {
             let mut tables = sources(step.method, copier);

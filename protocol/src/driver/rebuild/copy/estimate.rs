@@ -1,8 +1,7 @@
 //! Gives the status the progress of the copy, and what the comparison after it will cost. No decision depends on either.
 
-use super::pace::{READS_PER_ROW, Work};
+use super::pace::{READS_PER_ROW, Work, comparison_limit};
 use super::round::Round;
-use crate::driver::rebuild::compare::limit;
 use crate::driver::rebuild::copier::Copier;
 use crate::driver::rebuild::port::{Comparison, Rows, Statements};
 use crate::driver::rebuild::progress::RowCost;
@@ -24,14 +23,18 @@ pub(super) fn show_progress(run: &mut Run<'_, impl Statements + Rows>, copiers: 
     run.view.bytes_left = left.map(|it| it.bytes).sum();
     let all = Size::of(copiers.iter().flat_map(|copier| &copier.source.list));
     run.view.bytes = all.bytes;
-    let (now_ms, is_throttled) = (run.now_ms(), run.throttle().is_some());
+    let largest = copiers.iter().map(|copier| Size::of(copier.source.list.iter()).bytes).max().unwrap_or(0);
+    let (now_ms, throttle) = (run.now_ms(), run.throttle());
     let progress = &mut run.view.progress;
     progress.copy.update(all.rows.saturating_sub(run.view.rows_left), all.rows, now_ms);
     if progress.comparison.done == 0 {
         progress.comparison.total = if run.record.flow.origin.runs_views() { all.rows } else { 2 * all.rows };
     }
+    // Each replica group has the whole limit, so the largest one sets the pace.
+    progress.copy.allowed_per_minute =
+        throttle.map(|rate| scaled(all.rows, rate.saturating_mul(60) / READS_PER_ROW, largest));
     progress.throttled_cost =
-        is_throttled.then_some(RowCost { nanoseconds: 0, per_mille_of_copy: 1_000 / READS_PER_ROW });
+        throttle.map(|_| RowCost { nanoseconds: 0, per_mille_of_copy: 1_000 / READS_PER_ROW });
     run.announce();
 }
 
@@ -63,7 +66,7 @@ async fn time_a_sample(round: &Round<'_, '_, impl Statements + Rows>, wanted_row
     let mut parts = Vec::from_iter(&copier.tables.old.parts.list);
     parts.sort_by_key(|it| std::cmp::Reverse(it.rows));
     let largest = *parts.first()?;
-    let wanted_rows = wanted_rows.min(limit(round.run.request, None).rows_like(largest));
+    let wanted_rows = wanted_rows.min(comparison_limit(round.run.request, None).rows_like(largest));
     let (mut names, mut rows) = (Vec::new(), 0);
     for part in parts.iter().take(SAMPLED_PARTS_MAX) {
         if rows < wanted_rows {

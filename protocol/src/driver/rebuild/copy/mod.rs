@@ -53,7 +53,7 @@ use moves::Mover;
 use numbering::Numbering;
 use order::Waiting;
 use pace::Pace;
-pub(super) use pace::Work;
+pub(super) use pace::{Work, comparison_limit};
 use room::Room;
 use round::{Round, fetch_committed, wait_for_unanswered, without_mutations};
 pub(super) use setback::correct;

@@ -3,6 +3,7 @@
 
 use crate::driver::rebuild::failure::{Failure, SEE_THE_LOG, retried};
 use crate::driver::rebuild::port::Effort;
+use crate::driver::rebuild::request::Request;
 use crate::observation::rebuild::Server;
 use crate::rebuild::chunks::chunk::{Limit, Size, scaled};
 use crate::rebuild::chunks::threads;
@@ -19,6 +20,8 @@ const CHUNK: Size = Size { rows: 8 << 20, bytes: 1 << 30 };
 const ORDERED_CHUNK: Size = Size { rows: 4 << 20, bytes: 256 << 20 };
 /// A view mostly takes little time for a row, so the reads between two chunks would otherwise cost as much as the chunks.
 const VIEW_CHUNK: Size = Size { rows: 32 << 20, ..CHUNK };
+/// One statement of the comparison reads at most this much.
+const COMPARED: Size = Size { rows: 32 << 20, bytes: 2 << 30 };
 /// A large part is copied in slices, and starts over if a merge replaces it. Larger slices finish sooner but need more memory, so
 /// they exceed the chunk sizes above only after this many restarts.
 const LOSSES_BY_CHANCE: u32 = 3;
@@ -37,6 +40,12 @@ const RECOVERY_CHUNKS: u32 = 64;
 const RECOVERY_QUERIES: u32 = 8;
 const FAILURES_MAX: u32 = 16;
 const HEARTBEAT_MS_MIN: u64 = 1_000;
+
+/// How much one statement of the comparison may read. It only reads, so that is two chunks.
+pub(in crate::driver::rebuild) fn comparison_limit(request: &Request, max_chunk_rows: Option<u64>) -> Size {
+    let rows = request.threshold(COMPARED.rows).min(max_chunk_rows.unwrap_or(u64::MAX).saturating_mul(2));
+    Size { rows, bytes: request.threshold(COMPARED.bytes) }
+}
 
 /// The kinds of statements that a rebuild runs. Each kind shrinks only after its own failures, because they differ in how much
 /// memory they need, and when.
