@@ -149,10 +149,12 @@ class Cluster:
         archive = ROOT / "target/images/operator.tar"
         run("tools/image", "operator", archive)
         self.load(archive)
-        if program := os.environ.get("PUBLICATION_OPERATOR_BIN"):
-            # The cases run the command from where tools/static puts it.
-            (ROOT / "target/image").mkdir(exist_ok=True)
-            shutil.copy(program, ROOT / "target/image/publication-operator")
+        # The cases run the command from where tools/static puts it.
+        static = ROOT / "target/image/publication-operator"
+        program = os.environ.get("PUBLICATION_OPERATOR_BIN")
+        if program and not (static.exists() and static.samefile(program)):
+            static.parent.mkdir(exist_ok=True)
+            shutil.copy(program, static)
 
     def on_node(self, node: str, *command: str) -> str:
         return self.docker("exec", node, *command)
