@@ -268,7 +268,12 @@ impl Catalog for Ports {
             let sync = |world: &mut Inner, servers: &mut Servers, at: usize| {
                 let number = world.members[at].tables.get(&ask.table.table);
                 number.map_or(LocalOutcome::Failed(60), |number| {
-                    assert!(!self.task.is_plain(*number), "a plain table has no replica to sync");
+                    // An operator that has hung during the swap finds the plain copy under the candidate's name.
+                    if self.task.is_plain(*number) {
+                        let is_swapped = world.members[at].tables[TARGET] != *number;
+                        assert!(is_swapped, "a plain table has no replica to sync");
+                        return LocalOutcome::Failed(36);
+                    }
                     servers.tables.replica_mut(*number, at).sync();
                     LocalOutcome::Done
                 })

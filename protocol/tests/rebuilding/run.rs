@@ -23,8 +23,10 @@ use rand_chacha::ChaCha8Rng;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
-/// With so many, everything that can be reached is.
-const SEEDS_THAT_REACH_ALL: u64 = 100;
+/// With so many, everything that can be reached is, except for a failed audit.
+const SEEDS_THAT_REACH_MOST: u64 = 100;
+/// A failed audit needs a change in the short time after the seal.
+const SEEDS_THAT_REACH_ALL: u64 = 400;
 pub const STEPS: usize = 20_000;
 const CALM_STEPS: usize = 200_000;
 
@@ -384,8 +386,12 @@ pub fn play(task: Task, seeds: u64) {
         failed[..failed.len().min(12)].join("\n")
     );
     assert!(reached.contains("switched"), "{seeds} seeds have met only {reached:?}");
-    if seeds >= SEEDS_THAT_REACH_ALL {
-        assert_eq!(reached, reachable(task), "what {seeds} seeds have met");
+    if seeds >= SEEDS_THAT_REACH_MOST {
+        let mut expected = reachable(task);
+        if seeds < SEEDS_THAT_REACH_ALL {
+            expected.retain(|it| *it != "failed audit" || reached.contains(it));
+        }
+        assert_eq!(reached, expected, "what {seeds} seeds have met");
     }
 }
 
