@@ -69,6 +69,12 @@ impl Side<'_> {
         if self.table.storage == Storage::MergeTree {
             self.find_unstored_defaults().await;
             self.check_sees_all_rows().await?;
+        } else if self.cluster.policies.is_none() {
+            // No other engine has parts whose rows could be counted.
+            return Err(Refused(format!(
+                "cannot tell whether a row policy hides rows of {}. Your login needs SHOW ROW POLICIES and SELECT on system.row_policies",
+                self.table.shown()
+            )));
         }
         Ok(())
     }

@@ -37,3 +37,17 @@
 - diff: $db.a $db.b --where "id != 3"
   exit: 0
   says: [warning, polic]
+# Without that list, only the parts of a MergeTree table show that rows are hidden.
+- sql: |
+    CREATE TABLE log_a ENGINE = Log AS SELECT * FROM a;
+    CREATE TABLE log_b ENGINE = Log AS SELECT * FROM b;
+    CREATE ROW POLICY unlisted ON $db.* USING id != 3 TO $db;
+- diff: $db.view_a $db.view_b
+  exit: 3
+  says: [SHOW ROW POLICIES]
+- diff: $db.log_a $db.log_b
+  exit: 3
+  says: [SHOW ROW POLICIES]
+- diff: $db.a $db.b
+  exit: 3
+  says: [fewer rows]
