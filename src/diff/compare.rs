@@ -6,7 +6,7 @@ use super::rules::buckets::{Buckets, Hashed, LISTED_MAX, Selection};
 use super::rules::pair::Pair;
 use super::rules::pairing::{Balances, Difference, Groups, Pairing};
 use super::rules::plan::{Options, Plan, Way};
-use super::rules::sql::Queries;
+use super::rules::sql::{Queries, Select};
 use super::side::{Partition, Side};
 use super::spool::{Listing, Spool};
 use crate::loader::Error::Refused;
@@ -289,7 +289,7 @@ impl Comparison<'_> {
     async fn are_balanced(&mut self, keys: &[u64], differences: &mut Vec<Difference<'_>>) -> Result<bool> {
         let Some(signs) = self.plan.signs() else { return Ok(false) };
         let keys = if self.plan.pairs_by_merged_key() { keys } else { &[] };
-        let Pair { left, right } = self.balances(signs, keys, true).await?;
+        let Pair { left, right } = self.balances(|queries| queries.balances(signs, keys, true)).await?;
         let before = differences.len();
         differences.retain(|it| left != right && (keys.is_empty() || left.of(it.key) != right.of(it.key)));
         if differences.len() < before {
@@ -300,10 +300,24 @@ impl Comparison<'_> {
 
     /// FINAL hides a state that was inserted twice and a cancelling row without its state, but `sum(sign)` counts both.
     async fn check_signs(&self) -> Result<()> {
-        let Some(signs) = self.plan.signs().filter(|_| !self.options.allows_new_rows) else { return Ok(()) };
-        let Pair { left, right } = self.balances(signs, &[], false).await?;
+        let Some(signs) = self.plan.signs() else { return Ok(()) };
+        let stored = self.balances(|queries| queries.balances(signs, &[], false)).await?;
+        let Pair { left, right } = &stored;
         if left == right {
             return Ok(());
+        }
+        if self.options.allows_new_rows {
+            // A new row adds as much to the stored signs as to those that FINAL shows.
+            let shown = self
+                .balances(|queries| Select { is_final: true, ..queries.balances(signs, &[], false) })
+                .await?;
+            let hidden = stored.zip(shown).map(|(stored, shown)| stored.beyond(&shown));
+            if hidden.left == hidden.right {
+                return Ok(());
+            }
+            return Err(Refused(format!(
+                "FINAL shows the same old rows, but the new ones do not explain the sums of signs. A row may be stored twice, which --no-final shows. {NARROW}"
+            )));
         }
         Err(Refused(format!(
             "FINAL shows the same rows, but some keys have other sums of signs, which a merge may change. The sums of all signs are {} and {}. --no-final shows the stored rows",
@@ -312,10 +326,10 @@ impl Comparison<'_> {
         )))
     }
 
-    async fn balances(&self, signs: Pair<&str>, keys: &[u64], with_values: bool) -> Result<Pair<Balances>> {
+    async fn balances(&self, select: impl Fn(Queries<'_>) -> Select) -> Result<Pair<Balances>> {
         (self.tell)("adding up the signs");
         let read = async |(side, queries): (&Side<'_>, Queries<'_>)| {
-            let (select, mut balances) = (queries.balances(signs, keys, with_values), Balances::default());
+            let (select, mut balances) = (select(queries), Balances::default());
             let add = |words: &[u64]| {
                 balances.add(words);
                 Ok(())

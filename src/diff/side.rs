@@ -140,7 +140,7 @@ impl Side<'_> {
         }
         short.map_or(Ok(()), |server| {
             let (shown, address) = (self.table.shown(), &server.address);
-            Err(Refused(format!("{address} shows your login fewer rows of {shown} than it stores, as under a row policy. Use one that sees all rows")))
+            Err(Refused(format!("{address} shows your login fewer rows of {shown} than it stores, as under a row policy. Use one that sees all rows. After a lightweight UPDATE, it also needs SELECT on system.parts")))
         })
     }
 

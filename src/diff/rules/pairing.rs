@@ -190,4 +190,10 @@ impl Balances {
     pub(in crate::diff) fn of(&self, key: u64) -> (u64, u64) {
         self.0.get(&key).copied().unwrap_or_default()
     }
+
+    /// Gives by how much the sums of the keys that were not named exceed those of `other`.
+    pub(in crate::diff) fn beyond(&self, other: &Self) -> (u64, u64) {
+        let ((signs, hashes), (other_signs, other_hashes)) = (self.of(0), other.of(0));
+        (signs.wrapping_sub(other_signs), hashes.wrapping_sub(other_hashes))
+    }
 }
