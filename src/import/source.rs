@@ -3,17 +3,21 @@
 use super::Result;
 use super::end::{End, Named, Objects, reached};
 use super::rules::address::{Address, Host, Ports};
+use super::rules::object::Object;
 use super::rules::schema::Scope;
 use crate::diff::Reach;
 use crate::loader::Error::{self, Refused};
 use crate::loader::Session;
-use publication_protocol::sql::quoting::literal;
+use publication_protocol::sql::quoting::{identifier, literal};
+use publication_protocol::types::identity::is_derived;
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 
 const OLDEST_TESTED: [u32; 2] = [24, 8];
 /// From this version on, only a login with SHOW USERS sees the asynchronous inserts of other users.
 const HIDES_INSERTS: [u32; 3] = [25, 8, 20];
+/// 24.8 also lists each table that was renamed or dropped as detached, and SHOW CREATE then fails with one of these.
+const NO_SUCH_TABLE: [&str; 2] = ["CANNOT_GET_CREATE_TABLE_QUERY", "UNKNOWN_TABLE"];
 
 /// How the user has named the source.
 pub(crate) struct Origin {
@@ -74,6 +78,36 @@ impl Source {
     pub(super) fn warning(&self) -> Option<String> {
         (self.version[..] < OLDEST_TESTED[..])
             .then(|| "the source is older than ClickHouse 24.8, and was never tested. Each partition is compared all the same".to_owned())
+    }
+
+    /// Gives the database's detached objects, which `system.tables` leaves out. Before 24.8, no system table lists them.
+    pub(super) async fn detached(&self, attached: &Objects) -> Result<Vec<Object>> {
+        #[derive(Deserialize)]
+        struct Shown {
+            statement: String,
+        }
+        let mut detached = Vec::new();
+        if self.version[..] < OLDEST_TESTED[..] {
+            return Ok(detached);
+        }
+        let (database, settings) = (&self.end.database, &self.end.own.settings);
+        let select = format!(
+            "SELECT table AS name FROM system.detached_tables WHERE database = {}",
+            literal(database)
+        );
+        let names = self.end.names(&select).await?;
+        for name in names.into_iter().filter(|it| attached.get(it).is_none() && !is_derived(it)) {
+            let show = format!(
+                "SHOW CREATE TABLE {}.{} SETTINGS {settings}",
+                identifier(database),
+                identifier(&name)
+            );
+            match self.end.session().rows::<Shown>(&show, &[]).await {
+                Err(Refused(why)) if NO_SUCH_TABLE.iter().any(|code| why.contains(code)) => {}
+                shown => detached.extend(shown?.pop().map(|it| Object::detached(name, it.statement))),
+            }
+        }
+        Ok(detached)
     }
 
     async fn check_address(&self) -> Result<()> {

@@ -26,11 +26,13 @@ impl Import<'_> {
     /// Gives the report an error for each refusal. `published` are the digests of the sources from which tables were published.
     pub(crate) async fn survey(&mut self, published: &BTreeSet<String>, report: &mut Report) -> Result<()> {
         let (source, new) = (&self.shared.source, &self.shared.destination.end);
+        let (old, present) = (source.end.objects().await?, new.objects().await?);
+        let mut objects = old.own.clone();
         if self.scope.table.is_none() {
             source.end.site.check_sees_all_of(&source.end.database).await?;
+            objects.extend(source.detached(&old).await?);
         }
-        let (old, present) = (source.end.objects().await?, new.objects().await?);
-        let plan = self.schema(&old, &present).await?.plan(&self.scope);
+        let plan = self.schema(&objects, &present).await?.plan(&self.scope);
         report.errors.extend(plan.refusals);
         report.errors.extend(source.separate_copies(&old, &self.scope).await?);
         report.warnings.extend(source.warning().into_iter().chain(plan.warnings));
@@ -83,13 +85,13 @@ impl Import<'_> {
         Ok(())
     }
 
-    async fn schema<'s>(&'s self, old: &'s Objects, present: &'s Objects) -> Result<Schema<'s>> {
+    async fn schema<'s>(&'s self, objects: &'s [Object], present: &'s Objects) -> Result<Schema<'s>> {
         let (source, destination) = (&self.shared.source, self.shared.destination);
         let window = format!(
             "SELECT value AS name FROM (SELECT value FROM system.merge_tree_settings WHERE name = '{PLAIN_WINDOW}')"
         );
         Ok(Schema {
-            objects: &old.own,
+            objects,
             table_functions: source.end.names("SELECT name FROM system.table_functions").await?,
             usual_window: source.end.names(&window).await?.pop_first().unwrap_or_else(|| "0".to_owned()),
             old_database: &source.end.database,

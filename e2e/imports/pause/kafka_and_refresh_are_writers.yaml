@@ -13,3 +13,9 @@ steps:
   - old_each: SYSTEM STOP VIEW $db.nightly
   - old_2: DETACH TABLE queue
   - run: import $db --finish --yes
+  - old: |
+      CREATE TABLE stopped $on (id UInt64) ENGINE = Kafka('$silent', 'events', 'group', 'JSONEachRow');
+      DETACH TABLE stopped $on
+  - run: import $db --finish --yes
+    json:
+      byHand: [{name: nightly}, {name: stopped}]

@@ -199,6 +199,7 @@ async fn create_login(side: &Side, login: &str, password: &str) -> Result<()> {
     };
     for line in guide.lines().filter(is_for_it) {
         let statement = line.replace("shop.*", &format!("{}.*", side.database)).replace(&named, &own);
+        let statement = statement.replace("ON definer", "ON harness");
         for server in &side.servers {
             server.sql_with(&statement.replace("'…'", &literal(password)), &[("log_queries", "0")]).await?;
         }

@@ -2,7 +2,7 @@
 
 use crate::diff::{Listed, Storage, has_outer, split};
 use publication_protocol::sql::engine::Engine;
-use publication_protocol::sql::lexer::{Token, spanned};
+use publication_protocol::sql::lexer::{Token, has_name, outer_parts, spanned};
 use publication_protocol::sql::quoting::{identifier, literal};
 use publication_protocol::sql::walk::parenthesised;
 use serde::Deserialize;
@@ -44,6 +44,9 @@ pub(in crate::import) struct Object {
     pub readers: Vec<String>,
     /// It is the operator's control table, or a table of requests.
     pub is_ours: bool,
+    /// `system.tables` does not list it, so only its name, its engine and its definition are known.
+    #[serde(skip)]
+    pub is_detached: bool,
 }
 
 impl Deref for Object {
@@ -70,6 +73,19 @@ impl Object {
         ifNull(total_bytes, 0) AS stored_bytes, arrayFilter((reader, its) -> its = database, dependencies_table, dependencies_database) AS readers, \
         toBool(match(engine_full, '^KeeperMap\\\\(\\'/publication(_requests|_selftest)?/')) AS is_ours";
 
+    pub(in crate::import) fn detached(name: String, create_table_query: String) -> Self {
+        let create = &create_table_query;
+        let words = Vec::from_iter(outer_parts(create).into_iter().map(|it| &create[it]));
+        let engine = match words.get(1).copied() {
+            Some("MATERIALIZED") => "MaterializedView",
+            Some("VIEW") => "View",
+            Some("DICTIONARY") => "Dictionary",
+            _ => words.windows(3).find(|it| it[..2] == ["ENGINE", "="]).map_or("", |it| it[2]),
+        };
+        let listed = Listed { name, engine: engine.to_owned(), create_table_query, ..Listed::default() };
+        Self { listed, is_detached: true, ..Self::default() }
+    }
+
     /// `all` is its database, and `table_functions` are those that its server has.
     pub(in crate::import) fn kind(&self, all: &[Self], table_functions: &BTreeSet<String>) -> Kind {
         let tokens = Vec::from_iter(spanned(&self.create_table_query).into_iter().map(|(token, _)| token));
@@ -78,6 +94,9 @@ impl Object {
                 if table_functions.contains(name) && !LOCAL_FUNCTIONS.contains(&name.as_str()))
         };
         let has_inner_table = self.is_materialized_view() && self.leads_to().is_none();
+        let feeds = |it: &Self| {
+            it.readers.contains(&self.name) || (it.is_detached && has_name(&self.as_select, &it.name))
+        };
         match Storage::of(&self.engine) {
             Storage::MergeTree => Kind::MergeTree,
             Storage::OtherEngine | Storage::Keeper => Kind::Stored,
@@ -91,7 +110,8 @@ impl Object {
             {
                 Kind::Active("it points outside of its server")
             }
-            _ if self.is_materialized_view() && all.iter().all(|it| !it.readers.contains(&self.name)) => {
+            _ if self.is_detached => Kind::Active("it is detached on the source"),
+            _ if self.is_materialized_view() && !all.iter().any(feeds) => {
                 Kind::Active("the table that feeds it is not in this database")
             }
             _ => Kind::Passive,

@@ -105,7 +105,7 @@ impl Schema<'_> {
         for object in self.in_order() {
             let (name, kind) = (object.name.as_str(), object.kind(self.objects, &self.table_functions));
             let is_missing = self.lacks(name);
-            if kind == Kind::Stored && is_whole && !is_internal(object) {
+            if kind == Kind::Stored && is_whole && !is_internal(object) && !object.is_detached {
                 plan.by_hand.extend(self.carried_over(object));
             }
             if !scope.includes(object) {
@@ -115,6 +115,9 @@ impl Schema<'_> {
             let lacking =
                 needs.iter().map(|it| it.name.as_str()).find(|it| is_missing && !available.contains(it));
             match (kind, lacking) {
+                (Kind::Stored | Kind::MergeTree, _) if object.is_detached => plan.refusals.push(format!(
+                    "{name} is detached on the source, so its rows cannot be read. Run ATTACH TABLE there, or pass --skip {name}"
+                )),
                 (Kind::Stored, _) => {
                     plan.by_hand.extend(self.carried_over(object).filter(|_| !is_whole));
                     let what = if object.is_materialized_view() {
@@ -235,9 +238,10 @@ impl Schema<'_> {
     }
 
     fn by_hand(&self, object: &Object, reason: &str) -> ByHand {
+        let secret = if object.has_secret() { ". Write the secret in place of [HIDDEN]" } else { "" };
         ByHand {
             name: object.name.clone(),
-            reason: reason.to_owned(),
+            reason: format!("{reason}{secret}"),
             statements: vec![self.statement(object)],
         }
     }
