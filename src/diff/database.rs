@@ -6,7 +6,7 @@ use super::site::Site;
 use crate::loader::Error::Refused;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::literal;
-use publication_protocol::types::identity::{RETIRED_INFIX, is_derived};
+use publication_protocol::types::identity::{RETIRED_INFIX, is_beside_target};
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,6 +26,15 @@ pub(super) struct Contents {
     pub stores: BTreeSet<String>,
     /// Each of these has its engine.
     pub others: BTreeMap<String, String>,
+    /// These are candidates and old tables.
+    pub beside_targets: BTreeSet<String>,
+}
+
+/// Names the tables that are taken for ours, since a user's table could be among them.
+pub(crate) fn left_out<'a>(beside_targets: impl IntoIterator<Item = &'a String>) -> Option<String> {
+    let names = Vec::from_iter(beside_targets.into_iter().map(String::as_str)).join(", ");
+    (!names.is_empty())
+        .then(|| format!("these are left out, because they are named like candidates or old tables: {names}"))
 }
 
 pub(super) async fn contents(site: &Site, database: &str) -> Result<Contents> {
@@ -45,14 +54,16 @@ pub(super) async fn contents(site: &Site, database: &str) -> Result<Contents> {
     }
     let mut contents = Contents::default();
     for entries in entries(site, database, "1").await?.values() {
-        let names = BTreeSet::from_iter(entries.iter().map(|it| &it.name));
+        let names = BTreeSet::from_iter(entries.iter().map(|it| it.name.as_str()));
         // A refresh fills a temporary inner table.
-        let is_hidden =
-            |name: &str| name.starts_with(".inner") || name.starts_with(".tmp") || is_derived(name);
+        let is_hidden = |name: &str| name.starts_with(".inner") || name.starts_with(".tmp");
         for Entry { name, uuid, engine, .. } in
             entries.iter().filter(|it| !it.is_ours && !is_hidden(&it.name))
         {
-            if Storage::of(engine).has_rows() || inner_names(name, uuid).iter().any(|it| names.contains(it)) {
+            let has_inner_table = inner_names(name, uuid).iter().any(|it| names.contains(it.as_str()));
+            if is_beside_target(name, |target| names.contains(target)) {
+                contents.beside_targets.insert(name.clone());
+            } else if Storage::of(engine).has_rows() || has_inner_table {
                 contents.stores.insert(name.clone());
             } else {
                 contents.others.insert(name.clone(), engine.clone());

@@ -20,6 +20,7 @@ mod site;
 mod spool;
 
 pub(crate) use cluster::{Cluster, Server};
+pub(crate) use database::left_out;
 pub(crate) use partition::{Likeness, Partitions, Readable};
 pub(crate) use report::{Report, RowReport, SideReport, TableReport, Verdict};
 pub(crate) use rules::filter::Filter;
@@ -89,6 +90,7 @@ impl<'a> Run<'a> {
             Subject::ReplicasOfTable(name) => self.replicas(name).await,
             Subject::ReplicasOfDatabase(database) => {
                 let contents = database::contents(self.sites.right, database).await?;
+                self.report.warnings.extend(left_out(&contents.beside_targets));
                 for table in contents.stores {
                     self.replicas(&TableName { database: database.clone(), table }).await;
                 }
@@ -108,6 +110,9 @@ impl<'a> Run<'a> {
             .zip(databases)
             .at_once(async |(site, name)| database::contents(site, name).await)
             .await?;
+        self.report
+            .warnings
+            .extend(left_out(&(&contents.left.beside_targets | &contents.right.beside_targets)));
         let stores = &contents.left.stores | &contents.right.stores;
         for table in &stores {
             let names =

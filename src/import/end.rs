@@ -10,6 +10,7 @@ use crate::loader::{Backlog, Session};
 use crate::wait::Wait;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::literal;
+use publication_protocol::types::identity::is_beside_target;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, BTreeSet};
@@ -99,7 +100,11 @@ impl End {
     pub(super) async fn objects(&self) -> Result<Objects> {
         let (fields, database) = ([Listed::FIELDS, Object::FIELDS].join(", "), literal(&self.database));
         let select = format!("SELECT {fields} FROM system.tables WHERE database = {database} ORDER BY name");
-        let mut others = self.all.ask(&select).await?;
+        let mut others = self.all.ask::<Object>(&select).await?;
+        let names = BTreeSet::from_iter(others.values().flatten().map(|it| it.name.clone()));
+        for object in others.values_mut().flatten() {
+            object.is_beside_target = is_beside_target(&object.name, |target| names.contains(target));
+        }
         Ok(Objects { own: others.remove(&self.server().id).unwrap_or_default(), others })
     }
 

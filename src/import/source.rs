@@ -9,7 +9,7 @@ use crate::diff::Reach;
 use crate::loader::Error::{self, Refused};
 use crate::loader::Session;
 use publication_protocol::sql::quoting::{identifier, literal};
-use publication_protocol::types::identity::is_derived;
+use publication_protocol::types::identity::is_beside_target;
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -96,7 +96,8 @@ impl Source {
             literal(database)
         );
         let names = self.end.names(&select).await?;
-        for name in names.into_iter().filter(|it| attached.get(it).is_none() && !is_derived(it)) {
+        let is_attached = |name: &str| attached.get(name).is_some();
+        for name in names.into_iter().filter(|it| !is_attached(it) && !is_beside_target(it, is_attached)) {
             let show = format!(
                 "SHOW CREATE TABLE {}.{} SETTINGS {settings}",
                 identifier(database),

@@ -2,7 +2,7 @@
 
 use super::end::Objects;
 use super::report::{Report, State};
-use super::rules::fit::{Column, differences};
+use super::rules::fit::{Column, differences, lookups};
 use super::rules::names;
 use super::rules::object::Object;
 use super::rules::schema::{Creation, Schema};
@@ -45,7 +45,11 @@ impl Import<'_> {
             present.check_is_even(&new.database, &object.name)?;
             let [own, other] =
                 columns.each_ref().map(|all| Vec::from_iter(all.iter().filter(|it| it.table == object.name)));
-            match self.misfit((&object, &own), present.get(&object.name).map(|it| (it, &other[..]))) {
+            let new_table = present.get(&object.name).map(|it| (it, &other[..]));
+            match self
+                .misfit((&object, &own), new_table)
+                .or_else(|| self.early_lookup(&own, new_table?, &old, &present))
+            {
                 Some(why) => report.errors.push(why),
                 None => {
                     let has_rows =
@@ -126,6 +130,27 @@ impl Import<'_> {
                 names::working(name)
             )
         })
+    }
+
+    /// The copy computes the further columns, and no comparison sees them. So what their defaults read must have its rows by then.
+    fn early_lookup(
+        &self,
+        source: &[&Column],
+        new: (&Object, &[&Column]),
+        old: &Objects,
+        present: &Objects,
+    ) -> Option<String> {
+        let (name, database) = (&new.0.name, &self.shared.destination.end.database);
+        let is_to_fill = |it: &Object| it.stored_rows == 0 || self.scope.replaced.contains(&it.name);
+        let awaits_rows =
+            |it: &Object| is_to_fill(it) && old.get(&it.name).is_some_and(|own| own.stored_rows > 0);
+        let found = lookups(source, new, database, &present.own);
+        let (column, table) = found.into_iter().find(|(_, table)| is_to_fill(new.0) && awaits_rows(table))?;
+        Some(format!(
+            "{database}.{name} has the further column {}, whose default reads {}, which still lacks the source's rows. \
+             Bring that table in first, as with `import {database}.{1} --finish`. Or drop the column, and add it after the import",
+            column.name, table.name
+        ))
     }
 
     /// Gives a refusal for each table whose rows the login may not all see, or whose new table is not one on all replicas.

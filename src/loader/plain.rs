@@ -3,7 +3,7 @@
 use super::{Error, Result, Session, Target};
 use crate::clickhouse::rebuild::listed_tables;
 use publication_protocol::rebuild::variants::replicate::separate::{self, Listed, Separate};
-use publication_protocol::types::identity::is_derived;
+use publication_protocol::types::identity::is_beside_target;
 use std::collections::BTreeMap;
 
 #[derive(Debug)]
@@ -28,12 +28,13 @@ impl Target {
                 self.database
             )));
         }
-        servers_with.retain(|name, servers| {
-            let is_internal = is_derived(name) || name.starts_with(".inner") || name.starts_with(".tmp");
-            !is_internal && *servers < self.replicas.len()
+        let uneven = servers_with.iter().filter(|(name, servers)| {
+            let is_ours = is_beside_target(name, |target| servers_with.contains_key(target));
+            let is_internal = is_ours || name.starts_with(".inner") || name.starts_with(".tmp");
+            !is_internal && **servers < self.replicas.len()
         });
         let mut separate = separate::among(&all);
         separate.retain(|it| it.name.database == self.database);
-        Ok(Listing { separate, uneven: servers_with.into_keys().map(str::to_owned).collect() })
+        Ok(Listing { separate, uneven: uneven.map(|(name, _)| (*name).to_owned()).collect() })
     }
 }

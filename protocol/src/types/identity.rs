@@ -16,11 +16,21 @@ pub const RETIRED_INFIX: &str = "__retired_";
 /// Separates a target's name from the rest of a name that a repair gives.
 pub const REPAIR_INFIX: &str = "__pub_fix_";
 
-/// Whether this is the name of a candidate, or of a table that the operator has made beside a target.
+/// Whether the name has an infix of a candidate, or of a table that the operator makes beside a target.
 #[doc(hidden)]
 pub fn is_derived(table: &str) -> bool {
     [CANDIDATE_INFIX, PARTITION_INFIX, RETIRED_INFIX].iter().any(|infix| table.contains(infix))
 }
+
+/// Whether the operator has named the table, or it is the candidate of a target that `exists`.
+/// An infix alone does not tell, because a user's own table may be named `stg_erp__part_numbers`.
+#[doc(hidden)]
+pub fn is_beside_target(table: &str, exists: impl Fn(&str) -> bool) -> bool {
+    let random_digits = table.bytes().rev().take_while(u8::is_ascii_hexdigit).count();
+    (is_derived(table) && random_digits == 2 * RETIRED_RANDOM_BYTES)
+        || table.split_once(CANDIDATE_INFIX).is_some_and(|(target, _)| exists(target))
+}
+
 /// Begins every correlation token, whatever the operation.
 pub const TOKEN_PREFIX: &str = "chpub1";
 

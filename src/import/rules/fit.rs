@@ -6,6 +6,7 @@ use publication_protocol::sql::data_type::Type;
 use publication_protocol::sql::quoting::identifier;
 use publication_protocol::sql::shape::Shape;
 use serde::Deserialize;
+use std::collections::BTreeSet;
 
 /// A row of `system.columns`.
 #[derive(Debug, Clone, Deserialize)]
@@ -13,11 +14,12 @@ pub(in crate::import) struct Column {
     pub table: String,
     pub name: String,
     pub data_type: String,
+    pub default_expression: String,
 }
 
 impl Column {
     /// Only the columns that have values in the parts are listed.
-    pub(in crate::import) const SELECT: &str = "SELECT table, name, type AS data_type FROM system.columns WHERE default_kind NOT IN ('ALIAS', 'EPHEMERAL')";
+    pub(in crate::import) const SELECT: &str = "SELECT table, name, type AS data_type, default_expression FROM system.columns WHERE default_kind NOT IN ('ALIAS', 'EPHEMERAL')";
 
     /// Some servers print the version of an aggregate state, and others leave it out.
     fn declaration(&self) -> String {
@@ -45,6 +47,27 @@ pub(in crate::import) fn differences(
         Vec::from_iter(own.iter().filter(|it| !other.contains(it)).map(|it| format!("{sign} {it}")))
     };
     [only('-', &old, &new), only('+', &new, &old)].concat()
+}
+
+/// Gives each further column of the new table with each object of `all` that its default reads, directly or through others.
+pub(in crate::import) fn lookups<'a>(
+    source: &[&Column],
+    new: (&Object, &[&'a Column]),
+    database: &str,
+    all: &'a [Object],
+) -> Vec<(&'a Column, &'a Object)> {
+    let mut found = Vec::new();
+    for column in new.1.iter().filter(|it| source.iter().all(|own| own.name != it.name)) {
+        let (mut waiting, mut seen) =
+            (new.0.named_in(&column.default_expression, database, all), BTreeSet::new());
+        while let Some(object) = waiting.pop() {
+            if seen.insert(&object.name) {
+                found.push((*column, object));
+                waiting.extend(object.needs(database, all));
+            }
+        }
+    }
+    found
 }
 
 /// Gives all that decides which rows a table keeps. Codecs, indexes, settings and moves between disks do not.
@@ -84,6 +107,7 @@ mod tests {
             table: "t".into(),
             name: name.into(),
             data_type: data_type.into(),
+            default_expression: String::new(),
         };
         let old = table("ReplacingMergeTree(d) ORDER BY d TTL d + 9 TO VOLUME 'cold', d + 60");
         let new =

@@ -42,8 +42,13 @@ pub(in crate::import) struct Object {
     pub stored_bytes: u64,
     /// These materialized views of the same database read it.
     pub readers: Vec<String>,
+    /// These are the databases and names of all materialized views that read it.
+    pub all_readers: Vec<(String, String)>,
     /// It is the operator's control table, or a table of requests.
     pub is_ours: bool,
+    /// It is a candidate or an old table.
+    #[serde(skip)]
+    pub is_beside_target: bool,
     /// `system.tables` does not list it, so only its name, its engine and its definition are known.
     #[serde(skip)]
     pub is_detached: bool,
@@ -71,6 +76,7 @@ pub(in crate::import) enum Kind {
 impl Object {
     pub(in crate::import) const FIELDS: &str = "primary_key, sampling_key, storage_policy, ifNull(total_rows, 0) AS stored_rows, \
         ifNull(total_bytes, 0) AS stored_bytes, arrayFilter((reader, its) -> its = database, dependencies_table, dependencies_database) AS readers, \
+        arrayZip(dependencies_database, dependencies_table) AS all_readers, \
         toBool(match(engine_full, '^KeeperMap\\\\(\\'/publication(_requests|_selftest)?/')) AS is_ours";
 
     pub(in crate::import) fn detached(name: String, create_table_query: String) -> Self {
@@ -168,9 +174,17 @@ impl Object {
 
     /// Gives the other objects of its database that its definition names.
     pub(in crate::import) fn needs<'a>(&self, database: &str, all: &'a [Self]) -> Vec<&'a Self> {
-        let named = BTreeSet::from_iter(
-            self.mentions(&self.create_table_query, database).into_iter().map(|it| it.name),
-        );
+        self.named_in(&self.create_table_query, database, all)
+    }
+
+    /// Gives the other objects of its database that a part of its definition names.
+    pub(in crate::import) fn named_in<'a>(
+        &self,
+        text: &str,
+        database: &str,
+        all: &'a [Self],
+    ) -> Vec<&'a Self> {
+        let named = BTreeSet::from_iter(self.mentions(text, database).into_iter().map(|it| it.name));
         all.iter().filter(|it| it.name != self.name && named.contains(&it.name)).collect()
     }
 

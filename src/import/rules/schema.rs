@@ -2,12 +2,11 @@
 
 use super::address::Address;
 use super::object::{Kind, Object};
-use crate::diff::inner_names;
+use crate::diff::{inner_names, left_out};
 use publication_protocol::sql::engine::Engine;
 use publication_protocol::sql::lexer::{Token, from_first_bracket, spanned};
 use publication_protocol::sql::quoting::{identifier, literal};
 use publication_protocol::sql::shape::Shape;
-use publication_protocol::types::identity::is_derived;
 use serde::Serialize;
 use std::collections::BTreeSet;
 
@@ -79,7 +78,7 @@ fn is_internal(object: &Object) -> bool {
     object.is_ours
         || object.name.starts_with(".inner")
         || object.name.starts_with(".tmp")
-        || is_derived(&object.name)
+        || object.is_beside_target
 }
 
 impl Creation {
@@ -93,14 +92,8 @@ impl Schema<'_> {
     pub(in crate::import) fn plan(&self, scope: &Scope) -> Plan {
         let mut plan = Plan { refusals: self.misspelt(scope), ..Plan::default() };
         let is_whole = scope.table.is_none();
-        let derived =
-            Vec::from_iter(self.objects.iter().map(|it| &*it.name).filter(|it| is_whole && is_derived(it)));
-        if !derived.is_empty() {
-            plan.warnings.push(format!(
-                "these are left out, because they are named like candidates or old tables: {}",
-                derived.join(", ")
-            ));
-        }
+        let beside_targets = self.objects.iter().filter(|it| is_whole && it.is_beside_target);
+        plan.warnings.extend(left_out(beside_targets.map(|it| &it.name)));
         let mut available = BTreeSet::from_iter(self.present.iter().map(|it| it.name.as_str()));
         for object in self.in_order() {
             let (name, kind) = (object.name.as_str(), object.kind(self.objects, &self.table_functions));
@@ -112,8 +105,13 @@ impl Schema<'_> {
                 continue;
             }
             let needs = object.needs(self.old_database, self.objects);
-            let lacking =
-                needs.iter().map(|it| it.name.as_str()).find(|it| is_missing && !available.contains(it));
+            // A view that is created before its table is filled by hand would take those rows a second time.
+            let is_ready = |other: &Object| {
+                let feeds_it_by_hand = other.readers.contains(&object.name)
+                    && plan.by_hand.iter().any(|it| it.name == other.name);
+                available.contains(other.name.as_str()) && !feeds_it_by_hand
+            };
+            let lacking = needs.iter().find(|it| is_missing && !is_ready(it)).map(|it| it.name.as_str());
             match (kind, lacking) {
                 (Kind::Stored | Kind::MergeTree, _) if object.is_detached => plan.refusals.push(format!(
                     "{name} is detached on the source, so its rows cannot be read. Run ATTACH TABLE there, or pass --skip {name}"
@@ -238,10 +236,14 @@ impl Schema<'_> {
     }
 
     fn by_hand(&self, object: &Object, reason: &str) -> ByHand {
-        let secret = if object.has_secret() { ". Write the secret in place of [HIDDEN]" } else { "" };
+        let advice = match object.engine.as_str() {
+            _ if object.has_secret() => ". Write the secret in place of [HIDDEN]",
+            "Distributed" => ". It names a cluster of the source, so write the new one in its place",
+            _ => "",
+        };
         ByHand {
             name: object.name.clone(),
-            reason: format!("{reason}{secret}"),
+            reason: format!("{reason}{advice}"),
             statements: vec![self.statement(object)],
         }
     }
@@ -261,7 +263,8 @@ impl Schema<'_> {
         let by_hand = |reason: &str, statements| {
             Some(ByHand { name: name.clone(), reason: reason.to_owned(), statements })
         };
-        let present = self.present.iter().find(|it| it.name == *name).map(|it| store_of(it, self.present));
+        let namesake = self.present.iter().find(|it| it.name == *name);
+        let present = namesake.map(|it| store_of(it, self.present));
         if present.is_some_and(|it| it.stored_rows > 0) {
             return None;
         }
@@ -283,15 +286,25 @@ impl Schema<'_> {
         if object.engine == "Set" {
             return by_hand("no query can read a Set, so fill it as you did before", statements);
         }
+        let views =
+            BTreeSet::from_iter(namesake.into_iter().chain(present).flat_map(|it| &it.all_readers).map(
+                |(database, view)| format!("TABLE {}.{}{on_cluster}", identifier(database), identifier(view)),
+            ));
+        statements.extend(views.iter().map(|it| format!("DETACH {it} PERMANENTLY")));
         statements.push(insert(name));
+        statements.extend(views.iter().map(|it| format!("ATTACH {it}")));
         let engine = &present.unwrap_or_else(|| store_of(object, self.objects)).engine;
-        match engine.starts_with("Replicated") || engine == "KeeperMap" {
-            true => by_hand("its rows are not copied. Run the INSERT on one server", statements),
-            false => by_hand(
-                "its rows are not copied, and it is not replicated. Run the INSERT on each replica",
-                statements,
-            ),
-        }
+        let reason = match engine.starts_with("Replicated") || engine == "KeeperMap" {
+            true => "its rows are not copied. Run the INSERT on one server",
+            false => "its rows are not copied, and it is not replicated. Run the INSERT on each replica",
+        };
+        let advice = match views.is_empty() {
+            true => "",
+            false => {
+                ". DETACH keeps its views from taking the rows twice. Run ATTACH last, even if the INSERT fails"
+            }
+        };
+        by_hand(&format!("{reason}{advice}"), statements)
     }
 }
 

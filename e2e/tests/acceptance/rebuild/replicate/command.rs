@@ -1,5 +1,6 @@
 //! `replicate` of a whole database, `doctor`, and the status field that confirms the variant.
 
+use super::refusals::PLAIN;
 use super::spec;
 use crate::commands::cli::{run, text};
 use crate::stage::{SOON, SPACE, Stage, expect};
@@ -55,6 +56,19 @@ pub async fn database(s: &mut Stage) -> Result<()> {
     s.command_says("replicate {db}", 0, &["Every MergeTree table of {db} is replicated"]).await?;
     let said = doctor(s).await?;
     expect(&said, &said.contains("separate copy"), &false)
+}
+
+/// dbt names a staging model SOURCE__ENTITY, so a user's table may have one of our infixes.
+// proves: Y-21
+pub async fn names_like_ours(s: &mut Stage) -> Result<()> {
+    s.allow_replicate().await?;
+    for table in ["stg_erp__part_numbers", "stg_erp__part_numbers__pub_next", "stg_hr__retired_staff"] {
+        s.create("TABLE", table, PLAIN).await?;
+    }
+    s.on_member(1, "INSERT INTO {db}.stg_erp__part_numbers VALUES (7)").await?;
+    let words = ["Plain tables: 2. Ready to be replicated: 1.", "{db}.stg_hr__retired_staff"];
+    s.command_says("replicate {db} --yes --max-pause 60s", 1, &words).await?;
+    s.everywhere_gives("SELECT id FROM {db}.stg_erp__part_numbers", "7").await
 }
 
 /// Follows the steps that give the view `ids` a table. Each server has a row in it whose source row is gone.

@@ -64,6 +64,7 @@ pub const CASES: &[Case] = &[
     case("replicate_sees_statements_of_jobs", 2, |s| Box::pin(installation::statements_of_jobs(s))),
     case("replicate_sees_other_names", 2, |s| Box::pin(installation::other_names(s))),
     case("replicate_a_database", 2, |s| Box::pin(command::database(s))),
+    case("replicate_sees_names_like_ours", 2, |s| Box::pin(command::names_like_ours(s))),
     case("replicate_is_confirmed_by_the_status", ONE_SERVER, |s| Box::pin(command::unconfirmed(s))),
 ];
 

@@ -2,7 +2,7 @@
 
 use crate::sql::parse::TableName;
 use crate::sql::refreshable::Refreshable;
-use crate::types::identity::is_derived;
+use crate::types::identity::is_beside_target;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// These engines store rows on their own server, and have no replicated form.
@@ -120,8 +120,10 @@ pub fn among(listed: &[Listed]) -> Vec<Separate> {
         refreshed.extend(replacing.map(|it| it.to.unwrap_or_else(|| view.table_name())));
     }
     let mut copies: BTreeMap<(TableName, bool), Vec<&Listed>> = BTreeMap::new();
+    let names = BTreeSet::from_iter(listed.iter().map(|it| (it.database.as_str(), it.name.as_str())));
+    let is_ours = |it: &Listed| is_beside_target(&it.name, |target| names.contains(&(&it.database, target)));
     // A running refresh fills a table whose name begins with `.tmp`.
-    for table in listed.iter().filter(|it| !is_derived(&it.name) && !it.name.starts_with(".tmp")) {
+    for table in listed.iter().filter(|it| !is_ours(it) && !it.name.starts_with(".tmp")) {
         let view = views_of_inner.get(&table.table_name());
         let name = view.cloned().unwrap_or_else(|| table.table_name());
         copies.entry((name, view.is_some())).or_default().push(table);
