@@ -1,6 +1,6 @@
 //! What an import has done. `-o json` prints these types, so their fields are a promise.
 
-use super::rules::schema::ByHand;
+use super::rules::by_hand::ByHand;
 use crate::diff;
 use serde::Serialize;
 use std::collections::BTreeSet;

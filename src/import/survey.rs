@@ -32,7 +32,8 @@ impl Import<'_> {
             source.end.site.check_sees_all_of(&source.end.database).await?;
             objects.extend(source.detached(&old).await?);
         }
-        let plan = self.schema(&objects, &present).await?.plan(&self.scope);
+        let columns = [source.end.columns().await?, new.columns().await?];
+        let plan = self.schema(&objects, &columns[0], &present).await?.plan(&self.scope);
         report.errors.extend(plan.refusals);
         report.errors.extend(source.separate_copies(&old, &self.scope).await?);
         report.warnings.extend(source.warning().into_iter().chain(plan.warnings));
@@ -40,7 +41,6 @@ impl Import<'_> {
         for creation in &plan.creations {
             present.check_is_even(&new.database, creation.name())?;
         }
-        let columns = [source.end.columns().await?, new.columns().await?];
         for object in plan.copied {
             present.check_is_even(&new.database, &object.name)?;
             let [own, other] =
@@ -89,13 +89,19 @@ impl Import<'_> {
         Ok(())
     }
 
-    async fn schema<'s>(&'s self, objects: &'s [Object], present: &'s Objects) -> Result<Schema<'s>> {
+    async fn schema<'s>(
+        &'s self,
+        objects: &'s [Object],
+        columns: &'s [Column],
+        present: &'s Objects,
+    ) -> Result<Schema<'s>> {
         let (source, destination) = (&self.shared.source, self.shared.destination);
         let window = format!(
             "SELECT value AS name FROM (SELECT value FROM system.merge_tree_settings WHERE name = '{PLAIN_WINDOW}')"
         );
         Ok(Schema {
             objects,
+            columns,
             table_functions: source.end.names("SELECT name FROM system.table_functions").await?,
             usual_window: source.end.names(&window).await?.pop_first().unwrap_or_else(|| "0".to_owned()),
             old_database: &source.end.database,
@@ -141,11 +147,11 @@ impl Import<'_> {
         present: &Objects,
     ) -> Option<String> {
         let (name, database) = (&new.0.name, &self.shared.destination.end.database);
-        let is_to_fill = |it: &Object| it.stored_rows == 0 || self.scope.replaced.contains(&it.name);
         let awaits_rows =
-            |it: &Object| is_to_fill(it) && old.get(&it.name).is_some_and(|own| own.stored_rows > 0);
+            |it: &Object| self.scope.fills(it) && old.get(&it.name).is_some_and(|own| own.stored_rows > 0);
         let found = lookups(source, new, database, &present.own);
-        let (column, table) = found.into_iter().find(|(_, table)| is_to_fill(new.0) && awaits_rows(table))?;
+        let (column, table) =
+            found.into_iter().find(|(_, table)| self.scope.fills(new.0) && awaits_rows(table))?;
         Some(format!(
             "{database}.{name} has the further column {}, whose default reads {}, which still lacks the source's rows. \
              Bring that table in first, as with `import {database}.{1} --finish`. Or drop the column, and add it after the import",

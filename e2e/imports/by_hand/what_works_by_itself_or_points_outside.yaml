@@ -10,6 +10,8 @@ steps:
       CREATE VIEW of_remote $on AS SELECT * FROM remote('127.0.0.1:$old_tcp_port', system.one, 'harness', 'harness');
       CREATE DICTIONARY far $on (id UInt64) PRIMARY KEY id
         SOURCE(CLICKHOUSE(HOST '127.0.0.1' PORT $old_tcp_port USER 'harness' PASSWORD 'harness' DB '$db' TABLE 'events')) LAYOUT(FLAT()) LIFETIME(0);
+      CREATE DICTIONARY by_query $on (dummy UInt64) PRIMARY KEY dummy
+        SOURCE(CLICKHOUSE(QUERY 'SELECT dummy FROM remote(''127.0.0.1:$old_tcp_port'', system.one)')) LAYOUT(FLAT()) LIFETIME(0);
       CREATE VIEW of_far $on AS SELECT id FROM far;
       CREATE TABLE totals $on (events UInt64) ENGINE = $RMergeTree ORDER BY events;
       CREATE MATERIALIZED VIEW nightly $on REFRESH EVERY 1 YEAR APPEND TO totals EMPTY AS SELECT count() AS events FROM events
@@ -17,8 +19,8 @@ steps:
   - run: import $db --finish --yes
     json:
       created: [events, totals]
-      byHand: [{name: queue}, {name: everywhere}, {name: outside}, {name: of_outside}, {name: of_remote}, {name: far}, {name: of_far}, {name: nightly}]
+      byHand: [{name: queue}, {name: everywhere}, {name: outside}, {name: of_outside}, {name: of_remote}, {name: far}, {name: of_far}, {name: nightly}, {name: by_query}]
   - new_each: SHOW TABLES
     gives: events totals
-  - follow: {new: [queue, everywhere, outside, of_outside, of_remote, far, of_far, nightly]}
+  - follow: {new: [queue, everywhere, outside, of_outside, of_remote, far, of_far, nightly, by_query]}
   - same: [SHOW TABLES, SELECT * FROM everywhere, SELECT * FROM of_outside, SELECT * FROM of_remote, SELECT * FROM of_far]

@@ -131,11 +131,14 @@ fn text(value: &str, own: &Type, other: &Type) -> String {
             format!("toString(toUInt8({value}))")
         }
         "IPv4" if other.name == "IPv6" => format!("toString(toIPv6({value}))"),
-        // The text of a very small or very large float has an exponent, and that of an exact number never has.
+        // The text of a large float has rounded digits. That of a very small one has an exponent, which an exact number's never has.
         _ if own.kind() == Kind::Float && matches!(other.kind(), Kind::Integer | Kind::Decimal) => {
-            let text = format!("toString(if({value} = 0, 0, {value}))");
+            let (text, wide) = (format!("toString({value})"), format!("toFloat64({value})"));
+            // `toDecimalString` fails beyond 60 digits.
+            let is_whole = format!("abs({wide}) < 1e59 AND {wide} = trunc({wide})");
             format!(
-                "if(position({text}, 'e') > 0 AND abs({value}) > 1e-20, ifNull(toString(toDecimal256OrNull({text}, 38)), {text}), {text})"
+                "multiIf({is_whole}, toDecimalString(if({is_whole}, {wide} + 0., 0), 0), \
+                 position({text}, 'e') > 0 AND abs({value}) > 1e-20, ifNull(toString(toDecimal256OrNull({text}, 38)), {text}), {text})"
             )
         }
         _ if own.kind() == Kind::Float => format!("toString(if({value} = 0, 0, {value}))"),

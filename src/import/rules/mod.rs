@@ -1,6 +1,7 @@
 //! The decisions of an import. Nothing here asks a server.
 
 pub(super) mod address;
+pub(super) mod by_hand;
 pub(super) mod fit;
 pub(super) mod marks;
 pub(super) mod names;

@@ -94,7 +94,7 @@ impl Object {
 
     /// `all` is its database, and `table_functions` are those that its server has.
     pub(in crate::import) fn kind(&self, all: &[Self], table_functions: &BTreeSet<String>) -> Kind {
-        let tokens = Vec::from_iter(spanned(&self.create_table_query).into_iter().map(|(token, _)| token));
+        let tokens = self.tokens();
         let is_outside = |pair: &[Token]| {
             matches!(pair, [Token::Word(name), Token::Symbol('(')]
                 if table_functions.contains(name) && !LOCAL_FUNCTIONS.contains(&name.as_str()))
@@ -122,6 +122,17 @@ impl Object {
             }
             _ => Kind::Passive,
         }
+    }
+
+    /// Gives the tokens of its definition, and after them those of a dictionary's query.
+    fn tokens(&self) -> Vec<Token> {
+        let of = |text: &str| Vec::from_iter(spanned(text).into_iter().map(|(token, _)| token));
+        let own = of(&self.create_table_query);
+        let query = own.windows(2).find_map(|pair| match pair {
+            [Token::Word(word), Token::Text(query)] if word == "QUERY" => Some(of(query)),
+            _ => None,
+        });
+        [own, query.unwrap_or_default()].concat()
     }
 
     /// Whether both are one object with one definition. A setting, such as the one that stops inserts, is no difference.
@@ -172,6 +183,11 @@ impl Object {
         has_outer(&self.engine_full, &["GROUP"])
     }
 
+    /// Whether it has its keys as arguments of the engine, as in `MergeTree(day, id, 8192)`.
+    pub(in crate::import) fn has_deprecated_syntax(&self) -> bool {
+        !has_outer(&self.engine_full, &["ORDER", "PRIMARY"])
+    }
+
     /// Gives the other objects of its database that its definition names.
     pub(in crate::import) fn needs<'a>(&self, database: &str, all: &'a [Self]) -> Vec<&'a Self> {
         self.named_in(&self.create_table_query, database, all)
@@ -213,6 +229,7 @@ impl Object {
         for (index, (token, at)) in tokens.iter().enumerate() {
             let mut add = |name: &str, database| found.push(Mention { name: name.to_owned(), database });
             let follows_query = index > 0 && tokens[index - 1].0 == Token::Word("QUERY".to_owned());
+            let follows_merge = index > 1 && tokens[index - 2].0 == Token::Word("merge".to_owned());
             match (token, &tokens[index + 1..]) {
                 (
                     Token::Word(own) | Token::Quoted(own),
@@ -231,7 +248,7 @@ impl Object {
                         {
                             add(text, Written::Elsewhere);
                         }
-                        None if has_names_as_texts => add(text, Written::Alone(at.clone())),
+                        None if has_names_as_texts || follows_merge => add(text, Written::Alone(at.clone())),
                         None => {}
                     }
                 }
@@ -319,6 +336,7 @@ pub(super) mod tests {
             moved("View", "CREATE VIEW d.v AS SELECT d.a, 'd', dictGet('d.t', 'd.com') FROM d.t AS d"),
             "CREATE VIEW `new`.v AS SELECT d.a, 'd', dictGet('new.t', 'd.com') FROM `new`.t AS d"
         );
+        assert_eq!(moved("View", "SELECT 'd' FROM merge('d', '^t$')"), "SELECT 'd' FROM merge('new', '^t$')");
         assert_eq!(moved("Buffer", "Buffer('d', 't', 1)"), "Buffer('new', 't', 1)");
         assert_eq!(
             moved("Dictionary", "CLICKHOUSE(QUERY 'SELECT * FROM d.t')"),

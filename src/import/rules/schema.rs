@@ -1,13 +1,17 @@
 //! Decides which objects of the source are copied, which are created and in what order, and which are left to the user.
 
 use super::address::Address;
+use super::by_hand::ByHand;
+use super::fit::Column;
+use super::names;
 use super::object::{Kind, Object};
-use crate::diff::{inner_names, left_out};
+use crate::diff::left_out;
+use publication_protocol::admission::preflight::merge::narrower_pattern;
 use publication_protocol::sql::engine::Engine;
 use publication_protocol::sql::lexer::{Token, from_first_bracket, spanned};
-use publication_protocol::sql::quoting::{identifier, literal};
+use publication_protocol::sql::quoting::literal;
 use publication_protocol::sql::shape::Shape;
-use serde::Serialize;
+use publication_protocol::types::identity::Names;
 use std::collections::BTreeSet;
 
 /// Which tables the user has asked for.
@@ -19,19 +23,12 @@ pub(crate) struct Scope {
     pub replaced: Vec<String>,
 }
 
-/// An object that the import neither creates nor fills.
-#[derive(Debug, Clone, Serialize)]
-pub(crate) struct ByHand {
-    pub name: String,
-    pub reason: String,
-    /// They are for the new cluster.
-    pub statements: Vec<String>,
-}
-
 /// What the statements for the new cluster are made from.
 pub(in crate::import) struct Schema<'a> {
     /// It is all that the source's database has.
     pub objects: &'a [Object],
+    /// These are the columns of `objects`.
+    pub columns: &'a [Column],
     pub table_functions: BTreeSet<String>,
     /// It is the source's `non_replicated_deduplication_window`.
     pub usual_window: String,
@@ -71,6 +68,11 @@ impl Scope {
             && !self.skipped.contains(&object.name)
             && !is_internal(object)
     }
+
+    /// Whether this table of the new cluster may still get the source's rows.
+    pub(in crate::import) fn fills(&self, present: &Object) -> bool {
+        present.stored_rows == 0 || self.replaced.contains(&present.name)
+    }
 }
 
 /// A refresh fills a temporary inner table.
@@ -94,6 +96,15 @@ impl Schema<'_> {
         let is_whole = scope.table.is_none();
         let beside_targets = self.objects.iter().filter(|it| is_whole && it.is_beside_target);
         plan.warnings.extend(left_out(beside_targets.map(|it| &it.name)));
+        let publications = self.publications(scope);
+        let narrower =
+            |create: &str| narrower_pattern(create, self.database, &publications).map(|it| literal(&it));
+        plan.refusals.extend(self.present.iter().filter_map(|it| {
+            let (name, pattern) = (&it.name, narrower(&it.create_table_query)?);
+            Some(format!(
+                "{name} would read the working tables too. Give it the pattern {pattern} on the new cluster"
+            ))
+        }));
         let mut available = BTreeSet::from_iter(self.present.iter().map(|it| it.name.as_str()));
         for object in self.in_order() {
             let (name, kind) = (object.name.as_str(), object.kind(self.objects, &self.table_functions));
@@ -145,14 +156,31 @@ impl Schema<'_> {
                     plan.by_hand.push(self.by_hand(object, &format!("it needs {other}")));
                 }
                 (Kind::Passive, None) => {
-                    plan.creations
-                        .push(Creation::Other { name: name.to_owned(), statement: self.statement(object) });
-                    available.insert(name);
+                    let statement = self.statement(object);
+                    if let Some(pattern) = narrower(&statement) {
+                        let reason = format!("it would read working tables and old tables too. Give it the pattern {pattern}");
+                        plan.by_hand.push(self.by_hand(object, &reason));
+                    } else {
+                        plan.creations.push(Creation::Other { name: name.to_owned(), statement });
+                        available.insert(name);
+                    }
                 }
             }
         }
         plan.copied.sort_by(|a, b| a.name.cmp(&b.name));
         plan
+    }
+
+    /// Gives the names of each table that gets a working table.
+    fn publications(&self, scope: &Scope) -> Vec<Names> {
+        let tables = self.objects.iter().filter(|it| it.is_merge_tree() && scope.includes(it));
+        let is_to_fill = |name: &str| self.present.iter().all(|it| it.name != name || scope.fills(it));
+        Vec::from_iter(tables.filter(|it| is_to_fill(&it.name)).map(|it| Names {
+            cluster: String::new(),
+            database: self.database.to_owned(),
+            target: it.name.clone(),
+            candidate: names::working(&it.name),
+        }))
     }
 
     fn lacks(&self, name: &str) -> bool {
@@ -196,6 +224,11 @@ impl Schema<'_> {
                  Run ALTER TABLE … REMOVE TTL on the source, and give the new table its TTL after the import. Or pass --skip {name}"
             ));
         }
+        if object.has_deprecated_syntax() {
+            return Err(format!(
+                "has the deprecated syntax of MergeTree. Move its rows into a table with ORDER BY on the source, or pass --skip {name}"
+            ));
+        }
         if !self.lacks(&name) {
             return Ok(None);
         }
@@ -212,7 +245,7 @@ impl Schema<'_> {
     }
 
     /// Gives what follows the name of a MergeTree table, with the replication of the new cluster.
-    fn definition(&self, object: &Object) -> Option<String> {
+    pub(super) fn definition(&self, object: &Object) -> Option<String> {
         let mut shape = Shape::parse(&self.moved(object, from_first_bracket(&object.create_table_query)?))?;
         if self.replicates && !shape.is_replicated {
             shape.replicate(&self.usual_window);
@@ -221,12 +254,12 @@ impl Schema<'_> {
         Some(shape.sql_beside(&Engine::parse("MergeTree"), self.in_replicated_database))
     }
 
-    fn moved(&self, object: &Object, text: &str) -> String {
+    pub(super) fn moved(&self, object: &Object, text: &str) -> String {
         object.moved(text, self.old_database, self.database, self.objects)
     }
 
     /// Gives the source's own CREATE, for every server of the new cluster.
-    fn statement(&self, object: &Object) -> String {
+    pub(super) fn statement(&self, object: &Object) -> String {
         let mut text = self.moved(object, &object.create_table_query);
         let tokens = spanned(&text);
         if let Some(name) = tokens.windows(2).find(|it| it[0].0 == Token::Symbol('.')) {
@@ -234,85 +267,4 @@ impl Schema<'_> {
         }
         text
     }
-
-    fn by_hand(&self, object: &Object, reason: &str) -> ByHand {
-        let advice = match object.engine.as_str() {
-            _ if object.has_secret() => ". Write the secret in place of [HIDDEN]",
-            "Distributed" => ". It names a cluster of the source, so write the new one in its place",
-            _ => "",
-        };
-        ByHand {
-            name: object.name.clone(),
-            reason: format!("{reason}{advice}"),
-            statements: vec![self.statement(object)],
-        }
-    }
-
-    /// Gives none if the new table has rows already. A view without TO gets a table of its own, which can be replicated and rebuilt.
-    fn carried_over(&self, object: &Object) -> Option<ByHand> {
-        let (name, on_cluster) = (&object.name, &self.on_cluster);
-        let qualified = |name: &str| format!("{}.{}", identifier(self.database), identifier(name));
-        let source = self.address.table(self.old_database, name, &literal(self.user));
-        let insert = |into: &str| {
-            let into = qualified(into);
-            format!(
-                "INSERT INTO {into} SELECT * FROM {source} WHERE (SELECT throwIf(count() > 0, 'it has rows already') FROM {into}) = 0 \
-                 SETTINGS insert_deduplicate = 0"
-            )
-        };
-        let by_hand = |reason: &str, statements| {
-            Some(ByHand { name: name.clone(), reason: reason.to_owned(), statements })
-        };
-        let namesake = self.present.iter().find(|it| it.name == *name);
-        let present = namesake.map(|it| store_of(it, self.present));
-        if present.is_some_and(|it| it.stored_rows > 0) {
-            return None;
-        }
-        let is_new_view = present.is_none() && object.is_materialized_view() && !object.is_refreshed();
-        if let Some(definition) = self.definition(store_of(object, self.objects)).filter(|_| is_new_view) {
-            let (table, select) = (format!("{name}_rows"), self.moved(object, &object.as_select));
-            let create = format!("CREATE TABLE {}{on_cluster} {definition}", qualified(&table));
-            let view = format!(
-                "CREATE MATERIALIZED VIEW {}{on_cluster} TO {} AS {select}",
-                qualified(name),
-                qualified(&table)
-            );
-            return by_hand(
-                "it is a view without TO. Run these on one server",
-                vec![create, insert(&table), view],
-            );
-        }
-        let mut statements = Vec::from_iter(present.is_none().then(|| self.statement(object)));
-        if object.engine == "Set" {
-            return by_hand("no query can read a Set, so fill it as you did before", statements);
-        }
-        let views =
-            BTreeSet::from_iter(namesake.into_iter().chain(present).flat_map(|it| &it.all_readers).map(
-                |(database, view)| format!("TABLE {}.{}{on_cluster}", identifier(database), identifier(view)),
-            ));
-        statements.extend(views.iter().map(|it| format!("DETACH {it} PERMANENTLY")));
-        statements.push(insert(name));
-        statements.extend(views.iter().map(|it| format!("ATTACH {it}")));
-        let engine = &present.unwrap_or_else(|| store_of(object, self.objects)).engine;
-        let reason = match engine.starts_with("Replicated") || engine == "KeeperMap" {
-            true => "its rows are not copied. Run the INSERT on one server",
-            false => "its rows are not copied, and it is not replicated. Run the INSERT on each replica",
-        };
-        let advice = match views.is_empty() {
-            true => "",
-            false => {
-                ". DETACH keeps its views from taking the rows twice. Run ATTACH last, even if the INSERT fails"
-            }
-        };
-        by_hand(&format!("{reason}{advice}"), statements)
-    }
-}
-
-/// Gives the table that has the rows of a materialized view, and any other object itself.
-fn store_of<'a>(object: &'a Object, all: &'a [Object]) -> &'a Object {
-    let names = match object.leads_to() {
-        Some((to, _)) => vec![to.table],
-        None => inner_names(&object.name, &object.uuid).into(),
-    };
-    all.iter().find(|it| names.contains(&it.name)).unwrap_or(object)
 }

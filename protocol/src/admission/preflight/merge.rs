@@ -1,6 +1,6 @@
 //! Finds the tables that a Merge table or a `merge()` call reads. Its pattern may also match candidates and retired tables (B-9).
 
-use crate::sql::parse::{TableName, Token};
+use crate::sql::parse::{TableName, Token, tokenize};
 use crate::sql::walk::{name_or_text, parenthesised, split_list};
 use crate::types::identity::{CANDIDATE_INFIX, Names, PARTITION_INFIX, REPAIR_INFIX, RETIRED_INFIX};
 use regex::Regex;
@@ -69,6 +69,12 @@ impl Pattern {
         let listed = format!("^({}|another_table)$", regex::escape(listed));
         Some((name, narrowed.into_iter().find(is_safe).unwrap_or(listed)))
     }
+}
+
+/// If a pattern in the definition matches a table beside one of these targets, gives a pattern that does not.
+pub fn narrower_pattern(create_query: &str, database: &str, publications: &[Names]) -> Option<String> {
+    let patterns = Pattern::all_in(&tokenize(create_query)?, database);
+    patterns.iter().find_map(|it| publications.iter().find_map(|names| Some(it.overreach(names)?.1)))
 }
 
 fn first_of_ours(pattern: &Regex, names: &Names) -> Option<String> {

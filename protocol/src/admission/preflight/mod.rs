@@ -16,7 +16,8 @@ mod groups;
 #[doc(hidden)]
 pub mod hidden;
 pub(crate) mod leftover;
-mod merge;
+#[doc(hidden)]
+pub mod merge;
 pub mod rights;
 #[doc(hidden)]
 pub mod server_settings;

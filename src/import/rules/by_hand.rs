@@ -1,0 +1,104 @@
+//! Writes the statements for the objects that an import leaves to the user.
+
+use super::object::Object;
+use super::schema::Schema;
+use crate::diff::inner_names;
+use publication_protocol::sql::quoting::{identifier, literal};
+use serde::Serialize;
+use std::collections::BTreeSet;
+
+/// An object that the import neither creates nor fills.
+#[derive(Debug, Clone, Serialize)]
+pub(crate) struct ByHand {
+    pub name: String,
+    pub reason: String,
+    /// They are for the new cluster.
+    pub statements: Vec<String>,
+}
+
+impl Schema<'_> {
+    pub(super) fn by_hand(&self, object: &Object, reason: &str) -> ByHand {
+        let advice = match object.engine.as_str() {
+            _ if object.has_secret() => ". Write the secret in place of [HIDDEN]",
+            "Distributed" => ". It names a cluster of the source, so write the new one in its place",
+            _ => "",
+        };
+        ByHand {
+            name: object.name.clone(),
+            reason: format!("{reason}{advice}"),
+            statements: vec![self.statement(object)],
+        }
+    }
+
+    /// Gives none if the new table has rows already. A view without TO gets a table of its own, which can be replicated and rebuilt.
+    pub(super) fn carried_over(&self, object: &Object) -> Option<ByHand> {
+        let (name, on_cluster) = (&object.name, &self.on_cluster);
+        let qualified = |name: &str| format!("{}.{}", identifier(self.database), identifier(name));
+        let source = self.address.table(self.old_database, name, &literal(self.user));
+        let columns = self.columns.iter().filter(|it| it.table == *name);
+        let columns = Vec::from_iter(columns.map(|it| identifier(&it.name))).join(", ");
+        let of_file = if object.engine == "File" { ", engine_file_empty_if_not_exists = 1" } else { "" };
+        let insert = |into: &str| {
+            let into = qualified(into);
+            format!(
+                "INSERT INTO {into} ({columns}) SELECT {columns} FROM {source} \
+                 WHERE (SELECT throwIf(count() > 0, 'it has rows already') FROM {into}) = 0 \
+                 SETTINGS insert_deduplicate = 0, insert_allow_materialized_columns = 1{of_file}"
+            )
+        };
+        let by_hand = |reason: &str, statements| {
+            Some(ByHand { name: name.clone(), reason: reason.to_owned(), statements })
+        };
+        let namesake = self.present.iter().find(|it| it.name == *name);
+        let present = namesake.map(|it| store_of(it, self.present));
+        if present.is_some_and(|it| it.stored_rows > 0) {
+            return None;
+        }
+        let is_new_view = present.is_none() && object.is_materialized_view() && !object.is_refreshed();
+        if let Some(definition) = self.definition(store_of(object, self.objects)).filter(|_| is_new_view) {
+            let (table, select) = (format!("{name}_rows"), self.moved(object, &object.as_select));
+            let create = format!("CREATE TABLE {}{on_cluster} {definition}", qualified(&table));
+            let view = format!(
+                "CREATE MATERIALIZED VIEW {}{on_cluster} TO {} AS {select}",
+                qualified(name),
+                qualified(&table)
+            );
+            return by_hand(
+                "it is a view without TO. Run these on one server",
+                vec![create, insert(&table), view],
+            );
+        }
+        let mut statements = Vec::from_iter(present.is_none().then(|| self.statement(object)));
+        if object.engine == "Set" {
+            return by_hand("no query can read a Set, so fill it as you did before", statements);
+        }
+        let views =
+            BTreeSet::from_iter(namesake.into_iter().chain(present).flat_map(|it| &it.all_readers).map(
+                |(database, view)| format!("TABLE {}.{}{on_cluster}", identifier(database), identifier(view)),
+            ));
+        statements.extend(views.iter().map(|it| format!("DETACH {it} PERMANENTLY")));
+        statements.push(insert(name));
+        statements.extend(views.iter().map(|it| format!("ATTACH {it}")));
+        let engine = &present.unwrap_or_else(|| store_of(object, self.objects)).engine;
+        let reason = match engine.starts_with("Replicated") || engine == "KeeperMap" {
+            true => "its rows are not copied. Run the INSERT on one server",
+            false => "its rows are not copied, and it is not replicated. Run the INSERT on each replica",
+        };
+        let advice = match views.is_empty() {
+            true => "",
+            false => {
+                ". DETACH keeps its views from taking the rows twice. Run ATTACH last, even if the INSERT fails"
+            }
+        };
+        by_hand(&format!("{reason}{advice}"), statements)
+    }
+}
+
+/// Gives the table that has the rows of a materialized view, and any other object itself.
+fn store_of<'a>(object: &'a Object, all: &'a [Object]) -> &'a Object {
+    let names = match object.leads_to() {
+        Some((to, _)) => vec![to.table],
+        None => inner_names(&object.name, &object.uuid).into(),
+    };
+    all.iter().find(|it| names.contains(&it.name)).unwrap_or(object)
+}
