@@ -33,7 +33,11 @@ impl Import<'_> {
             objects.extend(source.detached(&old).await?);
         }
         let columns = [source.end.columns().await?, new.columns().await?];
-        let plan = self.schema(&objects, &columns[0], &present).await?.plan(&self.scope);
+        let schema = self.schema(&objects, &columns[0], &present).await?;
+        let plan = schema.plan(&self.scope);
+        report
+            .warnings
+            .extend(plan.copied.iter().flat_map(|it| schema.other_defaults(&it.name, &columns[1])));
         report.errors.extend(plan.refusals);
         report.errors.extend(source.separate_copies(&old, &self.scope).await?);
         report.warnings.extend(source.warning().into_iter().chain(plan.warnings));

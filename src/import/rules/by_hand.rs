@@ -56,7 +56,7 @@ impl Schema<'_> {
         }
         let is_new_view = present.is_none() && object.is_materialized_view() && !object.is_refreshed();
         if let Some(definition) = self.definition(store_of(object, self.objects)).filter(|_| is_new_view) {
-            let (table, select) = (format!("{name}_rows"), self.moved(object, &object.as_select));
+            let (table, select) = (format!("{name}_rows"), self.moved(&object.as_select));
             let create = format!("CREATE TABLE {}{on_cluster} {definition}", qualified(&table));
             let view = format!(
                 "CREATE MATERIALIZED VIEW {}{on_cluster} TO {} AS {select}",

@@ -2,8 +2,10 @@
 
 pub(super) mod address;
 pub(super) mod by_hand;
+mod drift;
 pub(super) mod fit;
 pub(super) mod marks;
+mod mention;
 pub(super) mod names;
 pub(super) mod object;
 pub(super) mod schema;

@@ -1,13 +1,13 @@
 //! A table, view or dictionary of a database: what an import does with it, and which others it needs.
 
+use super::mention::mentions;
 use crate::diff::{Listed, Storage, has_outer, split};
 use publication_protocol::sql::engine::Engine;
 use publication_protocol::sql::lexer::{Token, has_name, outer_parts, spanned};
-use publication_protocol::sql::quoting::{identifier, literal};
 use publication_protocol::sql::walk::parenthesised;
 use serde::Deserialize;
 use std::collections::BTreeSet;
-use std::ops::{Deref, Range};
+use std::ops::Deref;
 
 /// These engines store nothing, and reach only tables of their own server.
 const PASSIVE: [&str; 6] = ["View", "MaterializedView", "Null", "Merge", "Buffer", "Dictionary"];
@@ -116,6 +116,12 @@ impl Object {
             {
                 Kind::Active("it points outside of its server")
             }
+            _ if tokens
+                .windows(2)
+                .any(|it| it[0] == Token::Symbol('(') && it[1] == Token::Word("REGEXP".to_owned())) =>
+            {
+                Kind::Active("it finds its databases by a pattern")
+            }
             _ if self.is_detached => Kind::Active("it is detached on the source"),
             _ if self.is_materialized_view() && !all.iter().any(feeds) => {
                 Kind::Active("the table that feeds it is not in this database")
@@ -200,82 +206,9 @@ impl Object {
         database: &str,
         all: &'a [Self],
     ) -> Vec<&'a Self> {
-        let named = BTreeSet::from_iter(self.mentions(text, database).into_iter().map(|it| it.name));
+        let named = BTreeSet::from_iter(mentions(text, database).into_iter().map(|it| it.name));
         all.iter().filter(|it| it.name != self.name && named.contains(&it.name)).collect()
     }
-
-    /// Gives a part of its definition with the new database in place of the old one.
-    pub(in crate::import) fn moved(&self, text: &str, old: &str, new: &str, all: &[Self]) -> String {
-        let mut text = text.to_owned();
-        for Mention { name, database } in self.mentions(&text, old).into_iter().rev().filter(|_| old != new) {
-            let is_known = all.iter().any(|it| it.name == name);
-            match database {
-                Written::Name(at) if is_known => text.replace_range(at, &identifier(new)),
-                Written::InText(at) if is_known => text.replace_range(at, &literal(&format!("{new}.{name}"))),
-                Written::Query(at, query) => {
-                    text.replace_range(at, &literal(&self.moved(&query, old, new, all)));
-                }
-                Written::Alone(at) if name == old => text.replace_range(at, &literal(new)),
-                _ => {}
-            }
-        }
-        text
-    }
-
-    fn mentions(&self, text: &str, database: &str) -> Vec<Mention> {
-        // In a view or a table, a text without the database is more likely a value than a name.
-        let has_names_as_texts = !self.engine.ends_with("View") && !self.is_merge_tree();
-        let (tokens, mut found) = (spanned(text), Vec::new());
-        for (index, (token, at)) in tokens.iter().enumerate() {
-            let mut add = |name: &str, database| found.push(Mention { name: name.to_owned(), database });
-            let follows_query = index > 0 && tokens[index - 1].0 == Token::Word("QUERY".to_owned());
-            let follows_merge = index > 1 && tokens[index - 2].0 == Token::Word("merge".to_owned());
-            match (token, &tokens[index + 1..]) {
-                (
-                    Token::Word(own) | Token::Quoted(own),
-                    [(Token::Symbol('.'), _), (Token::Word(name) | Token::Quoted(name), _), ..],
-                ) if own == database => add(name, Written::Name(at.clone())),
-                (Token::Text(query), _) if follows_query => {
-                    self.mentions(query, database).iter().for_each(|it| add(&it.name, Written::Elsewhere));
-                    add("", Written::Query(at.clone(), query.clone()));
-                }
-                (Token::Text(text), _) => {
-                    match text.strip_prefix(database).and_then(|it| it.strip_prefix('.')) {
-                        Some(name) => add(name, Written::InText(at.clone())),
-                        None if text == database
-                            && index > 0
-                            && tokens[index - 1].0 == Token::Word("TABLE".to_owned()) =>
-                        {
-                            add(text, Written::Elsewhere);
-                        }
-                        None if has_names_as_texts || follows_merge => add(text, Written::Alone(at.clone())),
-                        None => {}
-                    }
-                }
-                _ => {}
-            }
-        }
-        found
-    }
-}
-
-/// A place in a definition that may name an object of its database.
-struct Mention {
-    name: String,
-    database: Written,
-}
-
-/// Where the database's name stands in a mention.
-enum Written {
-    /// It is the first part of `shop.events`.
-    Name(Range<usize>),
-    /// It is part of the text `'shop.events'`.
-    InText(Range<usize>),
-    /// The text is one name, which may be that of the database.
-    Alone(Range<usize>),
-    /// It is somewhere in the query of a dictionary.
-    Query(Range<usize>, String),
-    Elsewhere,
 }
 
 #[cfg(test)]
@@ -318,6 +251,7 @@ pub(super) mod tests {
             ("Dictionary", dictionary("CLICKHOUSE(TABLE 't' USER 'u' PASSWORD '[HIDDEN]')"), false),
             ("Dictionary", dictionary("CLICKHOUSE(DB currentDatabase() HOST 'old' TABLE 't')"), false),
             ("Dictionary", dictionary("HTTP(URL 'http://x')"), false),
+            ("Merge", "CREATE TABLE d.v (`a` UInt8) ENGINE = Merge(REGEXP('^d$'), '^t$')".to_owned(), false),
             ("Distributed('old', 'd', 't')", String::new(), false),
         ] {
             assert_eq!(
@@ -326,21 +260,5 @@ pub(super) mod tests {
                 "{create}"
             );
         }
-    }
-
-    #[test]
-    fn another_database_replaces_the_old_one_only_where_it_names_an_object() {
-        let all = [object("t", "MergeTree", ""), object("v", "View", "")];
-        let moved = |engine: &str, text: &str| object("v", engine, text).moved(text, "d", "new", &all);
-        assert_eq!(
-            moved("View", "CREATE VIEW d.v AS SELECT d.a, 'd', dictGet('d.t', 'd.com') FROM d.t AS d"),
-            "CREATE VIEW `new`.v AS SELECT d.a, 'd', dictGet('new.t', 'd.com') FROM `new`.t AS d"
-        );
-        assert_eq!(moved("View", "SELECT 'd' FROM merge('d', '^t$')"), "SELECT 'd' FROM merge('new', '^t$')");
-        assert_eq!(moved("Buffer", "Buffer('d', 't', 1)"), "Buffer('new', 't', 1)");
-        assert_eq!(
-            moved("Dictionary", "CLICKHOUSE(QUERY 'SELECT * FROM d.t')"),
-            "CLICKHOUSE(QUERY 'SELECT * FROM `new`.t')"
-        );
     }
 }

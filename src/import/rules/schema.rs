@@ -3,6 +3,7 @@
 use super::address::Address;
 use super::by_hand::ByHand;
 use super::fit::Column;
+use super::mention::moved;
 use super::names;
 use super::object::{Kind, Object};
 use crate::diff::left_out;
@@ -96,7 +97,9 @@ impl Schema<'_> {
         let is_whole = scope.table.is_none();
         let beside_targets = self.objects.iter().filter(|it| is_whole && it.is_beside_target);
         plan.warnings.extend(left_out(beside_targets.map(|it| &it.name)));
-        let publications = self.publications(scope);
+        let publications = self.publications(|table| {
+            scope.includes(table) && self.present.iter().all(|it| it.name != table.name || scope.fills(it))
+        });
         let narrower =
             |create: &str| narrower_pattern(create, self.database, &publications).map(|it| literal(&it));
         plan.refusals.extend(self.present.iter().filter_map(|it| {
@@ -105,6 +108,11 @@ impl Schema<'_> {
                 "{name} would read the working tables too. Give it the pattern {pattern} on the new cluster"
             ))
         }));
+        plan.refusals.extend(self.surplus_views(scope));
+        let all_tables = self.publications(|_| true);
+        // The user has been told to change such a pattern.
+        let has_wide_pattern =
+            |it: &Object| narrower_pattern(&self.statement(it), self.database, &all_tables).is_some();
         let mut available = BTreeSet::from_iter(self.present.iter().map(|it| it.name.as_str()));
         for object in self.in_order() {
             let (name, kind) = (object.name.as_str(), object.kind(self.objects, &self.table_functions));
@@ -150,6 +158,7 @@ impl Schema<'_> {
                 _ if !is_whole => plan
                     .refusals
                     .push(format!("{name} stores no rows. Name a MergeTree table, or the whole database")),
+                (Kind::Passive, _) if !is_missing && !has_wide_pattern(object) => plan.refusals.extend(self.redefined(object)),
                 _ if !is_missing => {}
                 (Kind::Active(reason), _) => plan.by_hand.push(self.by_hand(object, reason)),
                 (Kind::Passive, Some(other)) => {
@@ -171,11 +180,9 @@ impl Schema<'_> {
         plan
     }
 
-    /// Gives the names of each table that gets a working table.
-    fn publications(&self, scope: &Scope) -> Vec<Names> {
-        let tables = self.objects.iter().filter(|it| it.is_merge_tree() && scope.includes(it));
-        let is_to_fill = |name: &str| self.present.iter().all(|it| it.name != name || scope.fills(it));
-        Vec::from_iter(tables.filter(|it| is_to_fill(&it.name)).map(|it| Names {
+    /// Gives the names of the chosen MergeTree tables, with their working tables as candidates.
+    fn publications(&self, is_chosen: impl Fn(&Object) -> bool) -> Vec<Names> {
+        Vec::from_iter(self.objects.iter().filter(|it| it.is_merge_tree() && is_chosen(it)).map(|it| Names {
             cluster: String::new(),
             database: self.database.to_owned(),
             target: it.name.clone(),
@@ -192,8 +199,11 @@ impl Schema<'_> {
             [("", scope.table.as_slice()), ("--skip: ", &scope.skipped), ("--replace: ", &scope.replaced)];
         let named =
             named.into_iter().flat_map(|(option, names)| names.iter().map(move |name| (option, name)));
-        let unknown =
-            named.filter(|(_, name)| self.objects.iter().all(|it| it.name != **name || is_internal(it)));
+        let unknown = named.filter(|(option, name)| {
+            let only_new =
+                self.present.iter().filter(|it| option.starts_with("--skip") && it.is_materialized_view());
+            self.objects.iter().chain(only_new).all(|it| it.name != **name || is_internal(it))
+        });
         unknown
             .map(|(option, name)| {
                 format!("{option}the source's database {} has no table {name}", self.old_database)
@@ -246,7 +256,7 @@ impl Schema<'_> {
 
     /// Gives what follows the name of a MergeTree table, with the replication of the new cluster.
     pub(super) fn definition(&self, object: &Object) -> Option<String> {
-        let mut shape = Shape::parse(&self.moved(object, from_first_bracket(&object.create_table_query)?))?;
+        let mut shape = Shape::parse(&self.moved(from_first_bracket(&object.create_table_query)?))?;
         if self.replicates && !shape.is_replicated {
             shape.replicate(&self.usual_window);
         }
@@ -254,13 +264,13 @@ impl Schema<'_> {
         Some(shape.sql_beside(&Engine::parse("MergeTree"), self.in_replicated_database))
     }
 
-    pub(super) fn moved(&self, object: &Object, text: &str) -> String {
-        object.moved(text, self.old_database, self.database, self.objects)
+    pub(super) fn moved(&self, text: &str) -> String {
+        moved(text, self.old_database, self.database, self.objects)
     }
 
     /// Gives the source's own CREATE, for every server of the new cluster.
     pub(super) fn statement(&self, object: &Object) -> String {
-        let mut text = self.moved(object, &object.create_table_query);
+        let mut text = self.moved(&object.create_table_query);
         let tokens = spanned(&text);
         if let Some(name) = tokens.windows(2).find(|it| it[0].0 == Token::Symbol('.')) {
             text.insert_str(name[1].1.end, &self.on_cluster);

@@ -1,0 +1,69 @@
+//! Finds what the new cluster defines otherwise than the source, as after a migration between two runs. The copied rows do not show it.
+
+use super::fit::Column;
+use super::object::Object;
+use super::schema::{Schema, Scope};
+use publication_protocol::sql::lexer::{Token, spanned};
+use publication_protocol::sql::parse::fingerprint;
+
+impl Schema<'_> {
+    /// Gives a refusal if the new cluster has this view, dictionary or table without rows with another definition.
+    pub(super) fn redefined(&self, object: &Object) -> Option<String> {
+        let (name, database) = (&object.name, self.database);
+        let present = self.present.iter().find(|it| it.name == *name)?;
+        (!is_alike(&self.moved(&meaning(object)), &meaning(present))).then(|| {
+            format!(
+                "{database}.{name} is defined otherwise than on the source. Drop it on the new cluster, and the import creates it. \
+                 Or keep it with --skip {name}"
+            )
+        })
+    }
+
+    /// Gives a refusal for each materialized view that would feed an imported table only on the new cluster.
+    pub(super) fn surplus_views(&self, scope: &Scope) -> Vec<String> {
+        let is_new = |view: &&Object| {
+            view.is_materialized_view() && self.objects.iter().all(|it| it.name != view.name)
+        };
+        let refusal = |view: &Object| {
+            let (name, (to, _)) = (&view.name, view.leads_to()?);
+            let is_imported = self.objects.iter().any(|it| it.name == to.table && scope.includes(it));
+            (to.database == self.database && is_imported).then(|| {
+                format!(
+                    "the source lacks the view {name}, which feeds {} on the new cluster. Drop it there, or keep it with --skip {name}",
+                    to.table
+                )
+            })
+        };
+        self.present.iter().filter(is_new).filter(|it| scope.includes(it)).filter_map(refusal).collect()
+    }
+
+    /// Gives a warning for each column that the source fills otherwise. `new` are the columns of the new database.
+    pub(in crate::import) fn other_defaults(&self, table: &str, new: &[Column]) -> Vec<String> {
+        let differs = |own: &&Column| {
+            let mut namesakes = new.iter().filter(|it| it.table == own.table && it.name == own.name);
+            namesakes.any(|it| !is_alike(&self.moved(&own.default_expression), &it.default_expression))
+        };
+        let columns = self.columns.iter().filter(|it| it.table == table).filter(differs);
+        Vec::from_iter(columns.map(|Column { name, .. }| {
+            format!("{table}.{name} has another default than on the source, which counts for later inserts. MODIFY COLUMN changes it")
+        }))
+    }
+}
+
+/// The server derives the columns and the definer of a view, so they are left out.
+fn meaning(object: &Object) -> String {
+    match object.leads_to() {
+        _ if !object.engine.ends_with("View") => object.create_table_query.clone(),
+        Some((to, _)) => format!("{} {}", to.table, object.as_select),
+        None => object.as_select.clone(),
+    }
+}
+
+/// Two versions of ClickHouse print the same expression with other brackets.
+fn is_alike(one: &str, other: &str) -> bool {
+    let [one, other] = [one, other].map(|text| {
+        let tokens = spanned(text).into_iter().map(|(token, _)| token);
+        fingerprint(&Vec::from_iter(tokens.filter(|it| !matches!(it, Token::Symbol('(' | ')')))))
+    });
+    one == other
+}
