@@ -5,7 +5,7 @@ use super::report::{Report, State, TableReport};
 use super::rules::names;
 use super::rules::schema::Creation;
 use super::turn::{Turn, kill};
-use super::{Result, each};
+use super::{Result, each, quiet};
 use crate::diff::Reach;
 use crate::loader::Error::Refused;
 use crate::loader::{Candidate, PLAIN_COLUMNS, Route, Session, Target, setting_to_allow};
@@ -116,12 +116,19 @@ impl Destination {
         Ok(errors.collect())
     }
 
-    /// Drops the old tables that are still empty, and gives the errors of [`Self::late_rows`] for the others.
+    /// Drops the old tables that are still empty, and that no write can still reach. Gives an error for each of the others.
     pub(crate) async fn drop_old_tables(&self, old_tables: &BTreeMap<String, String>) -> Result<Vec<String>> {
         let objects = self.end.objects().await?;
         let present = old_tables.iter().filter(|(old, _)| objects.everywhere().any(|it| it.name == **old));
         // An INSERT that began before the swap can still commit, so each table is looked at right before its DROP.
         let dropped = each(present, async |(old, table)| -> Result<_> {
+            let inlets = objects.inlets(&self.end.database, &BTreeSet::from([table.clone()]));
+            if let Some(write) = quiet::writes(&self.end, &inlets).await?.pop_first() {
+                return Ok(vec![format!(
+                    "{table} was published, but on the new cluster {write}. That write may fail, or go to the old table {old}, which is kept. \
+                     Stop what writes there, and run the command again"
+                )]);
+            }
             let errors = self.late_rows(&BTreeMap::from([(old.clone(), table.clone())])).await?;
             if errors.is_empty() {
                 self.drop_table(old).await?;

@@ -4,6 +4,7 @@ use super::Result;
 use super::rules::fit::Column;
 use super::rules::marks::{Marks, Part};
 use super::rules::object::Object;
+use super::rules::writers::inlets;
 use crate::diff::{Cluster, Listed, Reach, SERVER, Server, Site};
 use crate::loader::Error::{Refused, Unavailable};
 use crate::loader::{Backlog, Session};
@@ -198,6 +199,12 @@ impl Objects {
 
     pub(super) fn everywhere(&self) -> impl Iterator<Item = &Object> {
         self.own.iter().chain(self.others.values().flatten())
+    }
+
+    /// Gives these tables, and what passes rows on to them on any server.
+    pub(super) fn inlets(&self, database: &str, tables: &BTreeSet<String>) -> Vec<&Object> {
+        let each = [&self.own].into_iter().chain(self.others.values());
+        each.flat_map(|all| inlets(all, database, tables)).collect()
     }
 
     /// Fails if only some servers have the object.

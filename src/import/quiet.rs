@@ -1,9 +1,9 @@
-//! Waits for the rows that are still on their way into the source's tables, on any of its replicas.
+//! Finds the rows that are still on their way into tables, on any replica, and waits for those of the source.
 
 use super::Result;
 use super::end::{End, Named, POLL_MS};
 use super::rules::object::Object;
-use super::rules::writers::{Statement, how_to_stop, inlets};
+use super::rules::writers::{Statement, how_to_stop};
 use crate::loader::Error::Refused;
 use crate::wait::Wait;
 use publication_protocol::sql::quoting::literal;
@@ -54,34 +54,24 @@ pub(super) async fn wait(
 /// Says what is on its way.
 pub(super) async fn pending(source: &End, tables: &BTreeSet<String>) -> Result<BTreeSet<String>> {
     let (objects, database) = (source.objects().await?, &source.database);
-    let each = [&objects.own].into_iter().chain(objects.others.values());
-    let inlets = Vec::from_iter(each.flat_map(|all| inlets(all, database, tables)));
+    let inlets = objects.inlets(database, tables);
     let among = source.among(BTreeSet::from_iter(inlets.iter().map(|it| &it.name)));
     let names = async |select: String| -> Result<BTreeSet<String>> {
         Ok(source.all.ask::<Named>(&select).await?.into_values().flatten().map(|it| it.name).collect())
     };
     let mut pending = BTreeSet::new();
-    for statement in source.all.ask::<Statement>(Statement::SELECT).await?.values().flatten() {
-        let named = inlets.iter().find(|it| statement.names(database, &it.name));
-        pending.extend(named.map(|it| format!("the query {} writes to {}", statement.query_id, it.name)));
-    }
-    let mut places = vec![
-        ("asynchronous_inserts WHERE", "has asynchronous inserts"),
-        ("mutations WHERE NOT is_done AND", "has an unfinished mutation"),
-    ];
+    let mut places = vec![("mutations WHERE NOT is_done AND", "has an unfinished mutation")];
     if inlets.iter().any(|it| it.engine == "Distributed") {
-        places.insert(
-            0,
-            (
-                "distribution_queue WHERE data_files > 0 AND",
-                "has rows in its queue, which SYSTEM FLUSH DISTRIBUTED sends",
-            ),
-        );
+        places.push((
+            "distribution_queue WHERE data_files > 0 AND",
+            "has rows in its queue, which SYSTEM FLUSH DISTRIBUTED sends",
+        ));
     }
     for (place, what) in places {
         let found = names(format!("SELECT DISTINCT table AS name FROM system.{place} {among}")).await?;
         pending.extend(found.iter().map(|name| format!("{name} {what}")));
     }
+    pending.extend(writes(source, &inlets).await?);
     let buffers = inlets.iter().filter(|it| it.engine == "Buffer" && it.stored_bytes > 0);
     pending.extend(
         buffers.map(|it| format!("{} has rows in its buffer, which OPTIMIZE TABLE writes out", it.name)),
@@ -94,4 +84,18 @@ pub(super) async fn pending(source: &End, tables: &BTreeSet<String>) -> Result<B
     let is_stopped = |it: &Object| it.is_refreshed() && !refreshing.contains(&it.name);
     pending.extend(inlets.iter().filter(|it| !is_stopped(it)).filter_map(|it| how_to_stop(it)));
     Ok(pending)
+}
+
+/// Says which writes to these objects have begun, and not ended.
+pub(super) async fn writes(end: &End, inlets: &[&Object]) -> Result<BTreeSet<String>> {
+    let among = end.among(BTreeSet::from_iter(inlets.iter().map(|it| &it.name)));
+    // An asynchronous insert leaves its queue to become a statement, so the queue is read first.
+    let select = format!("SELECT DISTINCT table AS name FROM system.asynchronous_inserts WHERE {among}");
+    let queued = end.all.ask::<Named>(&select).await?.into_values().flatten();
+    let mut writes = BTreeSet::from_iter(queued.map(|it| format!("{} has asynchronous inserts", it.name)));
+    for statement in end.all.ask::<Statement>(Statement::SELECT).await?.values().flatten() {
+        let named = inlets.iter().find(|it| statement.names(&end.database, &it.name));
+        writes.extend(named.map(|it| format!("the query {} writes to {}", statement.query_id, it.name)));
+    }
+    Ok(writes)
 }

@@ -2,6 +2,7 @@
 
 use super::end::Objects;
 use super::report::{Report, State};
+use super::rules::drift::Drift;
 use super::rules::fit::{Column, differences, lookups};
 use super::rules::names;
 use super::rules::object::Object;
@@ -14,6 +15,7 @@ use crate::loader::Error::Refused;
 use crate::presentation::text::size;
 use publication_protocol::rebuild::candidate::redesign::deduplication::PLAIN_WINDOW;
 use publication_protocol::sql::lexer::has_name;
+use publication_protocol::sql::quoting::literal;
 use publication_protocol::types::identity::Names;
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,10 +37,10 @@ impl Import<'_> {
         let columns = [source.end.columns().await?, new.columns().await?];
         let schema = self.schema(&objects, &columns[0], &present).await?;
         let plan = schema.plan(&self.scope);
-        report
-            .warnings
-            .extend(plan.copied.iter().flat_map(|it| schema.other_defaults(&it.name, &columns[1])));
+        let defaults = plan.copied.iter().flat_map(|it| schema.other_defaults(&it.name, &columns[1]));
+        report.warnings.extend(self.confirmed(defaults).await?);
         report.errors.extend(plan.refusals);
+        report.errors.extend(self.confirmed(plan.redefined).await?);
         report.errors.extend(source.separate_copies(&old, &self.scope).await?);
         report.warnings.extend(source.warning().into_iter().chain(plan.warnings));
         report.by_hand = plan.by_hand;
@@ -67,10 +69,16 @@ impl Import<'_> {
                 }
             }
         }
-        // This also shows whether the login may see what `--finish` has to wait for.
-        match quiet::pending(&source.end, &self.names()).await {
-            Err(Refused(why)) => report.errors.push(format!("cannot see the source's writers: {why}")),
-            pending => drop(pending?),
+        // This also shows whether the logins may see what `--finish` has to wait for.
+        let looks = [
+            ("the source", quiet::pending(&source.end, &self.names()).await),
+            ("the new cluster", quiet::writes(new, &[]).await),
+        ];
+        for (side, look) in looks {
+            match look {
+                Err(Refused(why)) => report.errors.push(format!("cannot see {side}'s writers: {why}")),
+                look => drop(look?),
+            }
         }
         let writers =
             inlets(&old.own, &source.end.database, &self.names()).into_iter().filter_map(how_to_stop);
@@ -117,6 +125,25 @@ impl Import<'_> {
             address: &source.address,
             user: source.end.session().user(),
         })
+    }
+
+    /// Gives the messages of those whose two statements the new server prints differently, or cannot parse.
+    async fn confirmed(&self, drifts: impl IntoIterator<Item = Drift>) -> Result<Vec<String>> {
+        let printed = async |statement: &str| {
+            let select = format!(
+                "SELECT name FROM (SELECT formatQuerySingleLineOrNull({}) AS name) WHERE name IS NOT NULL",
+                literal(statement)
+            );
+            self.shared.destination.end.names(&select).await
+        };
+        let mut messages = Vec::new();
+        for Drift { source, new, message } in drifts {
+            let source = printed(&source).await?;
+            if source.is_empty() || source != printed(&new).await? {
+                messages.push(message);
+            }
+        }
+        Ok(messages)
     }
 
     fn misfit(

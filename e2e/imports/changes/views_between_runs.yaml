@@ -6,6 +6,7 @@ steps:
       CREATE MATERIALIZED VIEW adds TO totals AS SELECT id, cents FROM events;
       CREATE MATERIALIZED VIEW fees TO totals AS SELECT id, 1 AS cents FROM events;
       CREATE VIEW report AS SELECT sum(cents) AS amount FROM events;
+      CREATE VIEW taxed AS SELECT cents + 10 * 2 AS amount FROM events;
       CREATE VIEW stays AS SELECT NOT (id IN (1)) AS other, -(cents + 1) AS owed FROM events;
       INSERT INTO events VALUES (1, 100)
   - run: import $db
@@ -17,17 +18,19 @@ steps:
       CREATE MATERIALIZED VIEW adds_v2 TO totals AS SELECT id, cents FROM events;
       ALTER TABLE fees MODIFY QUERY SELECT id, 2 AS cents FROM events;
       CREATE OR REPLACE VIEW report AS SELECT sum(cents) / 100 AS amount FROM events;
+      CREATE OR REPLACE VIEW taxed AS SELECT (cents + 10) * 2 AS amount FROM events;
       ALTER TABLE totals MODIFY COLUMN unit DEFAULT 'euro cent'
   - run: import $db --finish --yes
-    refuses: [[adds, source lacks, --skip], [fees, defined otherwise, --skip], [report, defined otherwise, --skip]]
+    refuses: [[adds, source lacks, --skip], [fees, defined otherwise, --skip], [report, defined otherwise, --skip], [taxed, defined otherwise]]
     never: [stays]
-  - run: import $db --dry-run --skip adds --skip fees --skip report
+  - run: import $db --dry-run --skip adds --skip fees --skip report --skip taxed
     says: [totals.unit has another default]
   - new: |
       DROP VIEW adds $on SYNC;
       DROP VIEW fees $on SYNC;
+      DROP VIEW taxed $on SYNC;
       DROP VIEW report $on SYNC
   - run: import $db --finish --yes
   - old: INSERT INTO events VALUES (2, 50)
   - new: INSERT INTO events VALUES (2, 50)
-  - same: ["SELECT id, cents FROM totals", SELECT * FROM report]
+  - same: ["SELECT id, cents FROM totals", SELECT * FROM report, SELECT * FROM taxed]

@@ -3,20 +3,27 @@
 use super::fit::Column;
 use super::object::Object;
 use super::schema::{Schema, Scope};
-use publication_protocol::sql::lexer::{Token, spanned};
-use publication_protocol::sql::parse::fingerprint;
+use publication_protocol::sql::quoting::identifier;
+
+/// Two statements whose texts differ. Versions of ClickHouse print brackets differently, so only one server can tell if they mean the same.
+#[derive(Debug)]
+pub(in crate::import) struct Drift {
+    pub source: String,
+    pub new: String,
+    /// The user gets it if they do not.
+    pub message: String,
+}
 
 impl Schema<'_> {
     /// Gives a refusal if the new cluster has this view, dictionary or table without rows with another definition.
-    pub(super) fn redefined(&self, object: &Object) -> Option<String> {
+    pub(super) fn redefined(&self, object: &Object) -> Option<Drift> {
         let (name, database) = (&object.name, self.database);
         let present = self.present.iter().find(|it| it.name == *name)?;
-        (!is_alike(&self.moved(&meaning(object)), &meaning(present))).then(|| {
-            format!(
-                "{database}.{name} is defined otherwise than on the source. Drop it on the new cluster, and the import creates it. \
-                 Or keep it with --skip {name}"
-            )
-        })
+        let message = format!(
+            "{database}.{name} is defined otherwise than on the source. Drop it on the new cluster, and the import creates it. \
+             Or keep it with --skip {name}"
+        );
+        self.drift(&meaning(object), meaning(present), message)
     }
 
     /// Gives a refusal for each materialized view that would feed an imported table only on the new cluster.
@@ -38,15 +45,22 @@ impl Schema<'_> {
     }
 
     /// Gives a warning for each column that the source fills otherwise. `new` are the columns of the new database.
-    pub(in crate::import) fn other_defaults(&self, table: &str, new: &[Column]) -> Vec<String> {
-        let differs = |own: &&Column| {
-            let mut namesakes = new.iter().filter(|it| it.table == own.table && it.name == own.name);
-            namesakes.any(|it| !is_alike(&self.moved(&own.default_expression), &it.default_expression))
+    pub(in crate::import) fn other_defaults(&self, table: &str, new: &[Column]) -> Vec<Drift> {
+        let select = |column: &Column| format!("SELECT {}", column.default_expression);
+        let drift = |own: &Column| {
+            let name = &own.name;
+            let namesake = new.iter().find(|it| it.table == table && it.name == *name)?;
+            let message = format!(
+                "{table}.{name} has another default than on the source, which counts for later inserts. MODIFY COLUMN changes it"
+            );
+            self.drift(&select(own), select(namesake), message)
         };
-        let columns = self.columns.iter().filter(|it| it.table == table).filter(differs);
-        Vec::from_iter(columns.map(|Column { name, .. }| {
-            format!("{table}.{name} has another default than on the source, which counts for later inserts. MODIFY COLUMN changes it")
-        }))
+        self.columns.iter().filter(|it| it.table == table).filter_map(drift).collect()
+    }
+
+    fn drift(&self, source: &str, new: String, message: String) -> Option<Drift> {
+        let source = self.moved(source);
+        (source != new).then_some(Drift { source, new, message })
     }
 }
 
@@ -54,16 +68,7 @@ impl Schema<'_> {
 fn meaning(object: &Object) -> String {
     match object.leads_to() {
         _ if !object.engine.ends_with("View") => object.create_table_query.clone(),
-        Some((to, _)) => format!("{} {}", to.table, object.as_select),
+        Some((to, _)) => format!("CREATE VIEW {} AS {}", identifier(&to.table), object.as_select),
         None => object.as_select.clone(),
     }
-}
-
-/// Two versions of ClickHouse print the same expression with other brackets.
-fn is_alike(one: &str, other: &str) -> bool {
-    let [one, other] = [one, other].map(|text| {
-        let tokens = spanned(text).into_iter().map(|(token, _)| token);
-        fingerprint(&Vec::from_iter(tokens.filter(|it| !matches!(it, Token::Symbol('(' | ')')))))
-    });
-    one == other
 }

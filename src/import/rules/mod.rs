@@ -2,7 +2,7 @@
 
 pub(super) mod address;
 pub(super) mod by_hand;
-mod drift;
+pub(super) mod drift;
 pub(super) mod fit;
 pub(super) mod marks;
 mod mention;

@@ -2,6 +2,7 @@
 
 use super::address::Address;
 use super::by_hand::ByHand;
+use super::drift::Drift;
 use super::fit::Column;
 use super::mention::moved;
 use super::names;
@@ -60,6 +61,8 @@ pub(in crate::import) struct Plan {
     pub creations: Vec<Creation>,
     pub by_hand: Vec<ByHand>,
     pub refusals: Vec<String>,
+    /// Each is a refusal if the new server finds its statements different.
+    pub redefined: Vec<Drift>,
     pub warnings: Vec<String>,
 }
 
@@ -158,7 +161,7 @@ impl Schema<'_> {
                 _ if !is_whole => plan
                     .refusals
                     .push(format!("{name} stores no rows. Name a MergeTree table, or the whole database")),
-                (Kind::Passive, _) if !is_missing && !has_wide_pattern(object) => plan.refusals.extend(self.redefined(object)),
+                (Kind::Passive, _) if !is_missing && !has_wide_pattern(object) => plan.redefined.extend(self.redefined(object)),
                 _ if !is_missing => {}
                 (Kind::Active(reason), _) => plan.by_hand.push(self.by_hand(object, reason)),
                 (Kind::Passive, Some(other)) => {
