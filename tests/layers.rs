@@ -215,7 +215,7 @@ fn files_of_diff_import_only_earlier_ones() {
 
 #[test]
 fn files_of_import_import_only_earlier_ones() {
-    let order = "rules end turn report destination source progress quiet table survey";
+    let order = "rules end quiet turn report destination source progress table survey";
     let own = "Result each Import";
     assert_order("src/import", "crate::import::", &Vec::from_iter(own.split(' ').chain(order.split(' '))));
 }
