@@ -23,6 +23,8 @@ const TRIES: usize = 12;
 /// A replica is read-only for a moment after a start, and after a CREATE.
 const READ_ONLY_WAIT: Duration = Duration::from_secs(20);
 pub(super) const POLL_MS: u64 = 200;
+/// From this version on, only a login with SHOW USERS sees the asynchronous inserts of other users.
+const HIDES_INSERTS: [u32; 3] = [25, 8, 20];
 
 pub(super) struct End {
     pub database: String,
@@ -30,6 +32,8 @@ pub(super) struct End {
     pub site: Site,
     pub own: Rc<Cluster>,
     pub all: Rc<Cluster>,
+    /// It is that of the server of the URL.
+    pub version: Vec<u32>,
 }
 
 #[derive(Deserialize)]
@@ -54,9 +58,26 @@ impl End {
             let site = whole.alone();
             let (own, all) = (site.cluster(database, None).await?, whole.cluster(database, None).await?);
             all.check_is_whole()?;
-            Ok(Self { database: database.to_owned(), site, own, all })
+            let version = plain.rows::<Named>("SELECT version() AS name", &[]).await?;
+            let version =
+                version.iter().flat_map(|it| it.name.split('.')).filter_map(|it| it.parse().ok()).collect();
+            let end = Self { database: database.to_owned(), site, own, all, version };
+            end.check_sees_inserts().await?;
+            Ok(end)
         };
         connected.await.map_err(|error| error.within(option))
+    }
+
+    async fn check_sees_inserts(&self) -> Result<()> {
+        if self.version[..] < HIDES_INSERTS[..] {
+            return Ok(());
+        }
+        let answer =
+            self.session().rows::<BTreeMap<String, u8>>("CHECK GRANT SHOW USERS ON *.*", &[]).await?;
+        if answer.iter().flat_map(BTreeMap::values).any(|it| *it == 1) {
+            return Ok(());
+        }
+        Err(Refused("your login there does not see the asynchronous inserts of other users. Grant it SHOW USERS ON *.*".to_owned()))
     }
 
     pub(super) fn session(&self) -> &Session {

@@ -180,6 +180,14 @@ impl<'a> Import<'a> {
         let destination = self.shared.destination;
         self.pass(|_| None).await?;
         let (objects, replaced) = (destination.end.objects().await?, &self.scope.replaced);
+        let names =
+            BTreeSet::from_iter(self.tables.iter().filter(|it| !it.is_live()).map(|it| it.name().clone()));
+        let inlets = objects.inlets(&destination.end.database, &names);
+        if let Some(write) = quiet::writes(&destination.end, &inlets).await?.pop_first() {
+            return Err(Refused(format!(
+                "on the new cluster, {write}. Nothing was published. Stop what writes there, and run the command again"
+            )));
+        }
         let has_rows = |name: &str| objects.everywhere().any(|it| it.name == name && it.stored_rows > 0);
         let working = Vec::from_iter(self.tables.iter_mut().filter(|it| !it.is_live()));
         if let Some(name) =

@@ -59,7 +59,7 @@ pub(super) async fn pending(source: &End, tables: &BTreeSet<String>) -> Result<B
     let names = async |select: String| -> Result<BTreeSet<String>> {
         Ok(source.all.ask::<Named>(&select).await?.into_values().flatten().map(|it| it.name).collect())
     };
-    let mut pending = BTreeSet::new();
+    let mut pending = writes(source, &inlets).await?;
     let mut places = vec![("mutations WHERE NOT is_done AND", "has an unfinished mutation")];
     if inlets.iter().any(|it| it.engine == "Distributed") {
         places.push((
@@ -71,7 +71,6 @@ pub(super) async fn pending(source: &End, tables: &BTreeSet<String>) -> Result<B
         let found = names(format!("SELECT DISTINCT table AS name FROM system.{place} {among}")).await?;
         pending.extend(found.iter().map(|name| format!("{name} {what}")));
     }
-    pending.extend(writes(source, &inlets).await?);
     let buffers = inlets.iter().filter(|it| it.engine == "Buffer" && it.stored_bytes > 0);
     pending.extend(
         buffers.map(|it| format!("{} has rows in its buffer, which OPTIMIZE TABLE writes out", it.name)),

@@ -11,11 +11,9 @@ use crate::loader::Session;
 use publication_protocol::sql::quoting::{identifier, literal};
 use publication_protocol::types::identity::is_beside_target;
 use serde::Deserialize;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 const OLDEST_TESTED: [u32; 2] = [24, 8];
-/// From this version on, only a login with SHOW USERS sees the asynchronous inserts of other users.
-const HIDES_INSERTS: [u32; 3] = [25, 8, 20];
 /// 24.8 also lists each table that was renamed or dropped as detached, and SHOW CREATE then fails with one of these.
 const NO_SUCH_TABLE: [&str; 2] = ["CANNOT_GET_CREATE_TABLE_QUERY", "UNKNOWN_TABLE"];
 
@@ -35,7 +33,6 @@ pub(super) struct Source {
     pub puller: Session,
     /// These are the settings of a read that both servers know.
     pub settings: String,
-    version: Vec<u32>,
 }
 
 impl Source {
@@ -57,16 +54,13 @@ impl Source {
         let ports =
             Ports { plain: port(&end, "tcp_port").await?, secure: port(&end, "tcp_port_secure").await? };
         let known = BTreeSet::from_iter(new.own.settings.split(", "));
-        let version = end.names("SELECT version() AS name").await?.pop_first().unwrap_or_default();
         let source = Self {
             address: origin.host.address(ports, origin.is_secure).map_err(Refused)?,
             puller: new.session().with_login_of(end.session()),
             settings: Vec::from_iter(end.own.settings.split(", ").filter(|it| known.contains(it))).join(", "),
-            version: version.split('.').filter_map(|it| it.parse().ok()).collect(),
             end,
         };
         source.check_address().await?;
-        source.check_sees_inserts().await?;
         Ok(source)
     }
 
@@ -76,7 +70,7 @@ impl Source {
     }
 
     pub(super) fn warning(&self) -> Option<String> {
-        (self.version[..] < OLDEST_TESTED[..])
+        (self.end.version[..] < OLDEST_TESTED[..])
             .then(|| "the source is older than ClickHouse 24.8, and was never tested. Each partition is compared all the same".to_owned())
     }
 
@@ -87,7 +81,7 @@ impl Source {
             statement: String,
         }
         let mut detached = Vec::new();
-        if self.version[..] < OLDEST_TESTED[..] {
+        if self.end.version[..] < OLDEST_TESTED[..] {
             return Ok(detached);
         }
         let (database, settings) = (&self.end.database, &self.end.own.settings);
@@ -133,18 +127,6 @@ impl Source {
             return Ok(());
         }
         Err(Refused(format!("{address} does not always lead to the same server as --from-url. {advice}")))
-    }
-
-    async fn check_sees_inserts(&self) -> Result<()> {
-        if self.version[..] < HIDES_INSERTS[..] {
-            return Ok(());
-        }
-        let answer =
-            self.end.session().rows::<BTreeMap<String, u8>>("CHECK GRANT SHOW USERS ON *.*", &[]).await?;
-        if answer.iter().flat_map(BTreeMap::values).any(|it| *it == 1) {
-            return Ok(());
-        }
-        Err(Refused("your login on the source does not see the asynchronous inserts of other users. Grant it SHOW USERS ON *.*".to_owned()))
     }
 
     /// Gives a refusal for each table that has rows which the server of the URL does not get.

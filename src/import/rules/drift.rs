@@ -5,12 +5,12 @@ use super::object::Object;
 use super::schema::{Schema, Scope};
 use publication_protocol::sql::quoting::identifier;
 
-/// Two statements whose texts differ. Versions of ClickHouse print brackets differently, so only one server can tell if they mean the same.
+/// Two statements whose texts differ. Versions of ClickHouse print brackets differently, so the new server must print both to compare them.
 #[derive(Debug)]
 pub(in crate::import) struct Drift {
     pub source: String,
     pub new: String,
-    /// The user gets it if they do not.
+    /// It is shown if they still differ then.
     pub message: String,
 }
 
@@ -64,11 +64,16 @@ impl Schema<'_> {
     }
 }
 
-/// The server derives the columns and the definer of a view, so they are left out.
+/// Gives a statement to compare. Of a view it has only the query and the TO table, because the server derives the columns and the definer.
 fn meaning(object: &Object) -> String {
     match object.leads_to() {
         _ if !object.engine.ends_with("View") => object.create_table_query.clone(),
-        Some((to, _)) => format!("CREATE VIEW {} AS {}", identifier(&to.table), object.as_select),
+        Some((to, _)) => format!(
+            "CREATE VIEW {}.{} AS {}",
+            identifier(&to.database),
+            identifier(&to.table),
+            object.as_select
+        ),
         None => object.as_select.clone(),
     }
 }
