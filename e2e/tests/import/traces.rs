@@ -6,9 +6,10 @@ use publication_e2e::{Error, Result, paths};
 use tokio::process::Command;
 
 pub async fn check(stage: &Stage<'_>) -> Result<()> {
-    // A login may end its own reads.
+    // A login may end its own reads, and ask for its own grants.
     let writes = format!(
-        "has([user, initial_user], '{}') AND query_kind NOT IN ('Select', 'Describe', 'Show', 'Exists', 'Explain', 'KillQuery', '')",
+        "has([user, initial_user], '{}') AND query_kind NOT IN ('Select', 'Describe', 'Show', 'Exists', 'Explain', 'KillQuery', '') \
+         AND NOT startsWith(query, 'CHECK GRANT ')",
         stage.reader()
     );
     let logged = format!(
