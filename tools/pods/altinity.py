@@ -7,17 +7,14 @@ import secrets
 import urllib.parse
 from functools import cached_property
 
+import snippets
 from beds import SPACE, Operated
 from cluster import WORKERS, LocalCluster
-from kube import READY_S, TOOLS, printed, run, until
+from kube import READY_S, TOOLS, run, until
 
 NAMESPACE = "clickhouse"
 # A ConfigMap takes up to a minute to reach a pod, and Altinity waits for that several times for each server.
 RECONCILED_S = 1200
-
-
-def snippet(name: str) -> str:
-    return printed("docs/getting-started/installers.md", f"<!-- snippet: altinity-{name} -->")
 
 
 class AltinityCluster(LocalCluster):
@@ -62,12 +59,12 @@ class Bed(Operated):
         path = f"{TOOLS}:{os.environ['PATH']}"
         env = self.env | {"PUBLISHER_PASSWORD": secrets.token_hex(16), "REBUILDER_PASSWORD": secrets.token_hex(16), "PATH": path}
         shell = ("env", "-C", self.kubeconfig.parent, "sh", "-e")
-        run(*shell, text=snippet("secrets"), env=env)
-        self.change(snippet("keeper-map"), snippet("user"))
+        run(*shell, text=snippets.ALTINITY_SECRETS, env=env)
+        self.change(snippets.ALTINITY_KEEPER_MAP, snippets.ALTINITY_USER)
         self.wait_reconciled()
-        for statement in snippet("databases").splitlines():
+        for statement in snippets.ALTINITY_DATABASES.splitlines():
             self.sql(self.servers()[0], statement)
-        run(*shell, text=snippet("register"), env=env)
+        run(*shell, text=snippets.ALTINITY_REGISTER, env=env)
 
     def change(self, *patches: str) -> None:
         """Merges these into the installation, as one task for Altinity."""

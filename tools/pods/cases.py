@@ -5,13 +5,14 @@ import subprocess
 from datetime import datetime
 from zoneinfo import ZoneInfo
 
+import snippets
 from beds import NEWER_FIELD, OPERATOR, SPACE, Bed
 from certified import certified
 from first_rebuild import first_rebuild
 from holds import Hold
 from imported import imported
 from installation import installed_by_make
-from kube import OUTCOME_S, READY_S, TOOLS, check, printed, run, until
+from kube import OUTCOME_S, READY_S, TOOLS, check, run, until
 from last_release import release_replaced
 from members import PODS, host
 from nodes import leader_drained, worker_stopped
@@ -224,7 +225,7 @@ def apply_schedule(bed: Bed, name: str, target: str, zone: str) -> None:
     """A CronJob for every minute, as docs/guides/schedules.md says. Its user has only the documented grants."""
     password = secrets.token_hex(16)
     bed.members.everywhere(f"CREATE USER OR REPLACE author IDENTIFIED BY '{password}'")
-    for grant in printed("docs/guides/publish-command.md", "## Grants").splitlines():
+    for grant in snippets.PUBLISH_GRANTS.splitlines():
         if grant.startswith("GRANT"):
             bed.members.everywhere(grant)
     bed.secret(SPACE, "ch-author", password=password)

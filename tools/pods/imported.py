@@ -5,12 +5,12 @@ import secrets
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
+import snippets
 from beds import SPACE, Bed
 from first_rebuild import IMAGE, output_of
-from kube import READY_S, ROOT, check, printed, until
+from kube import READY_S, ROOT, check, until
 from members import host
 
-GUIDE = "docs/guides/import.md"
 OLD = "old.clickhouse.svc.cluster.local"
 SCHEMA = (
     "CREATE DATABASE shop",
@@ -55,8 +55,8 @@ def old_server(bed: Bed) -> Iterator[Callable[[str], str]]:
         bed.kubectl("-n", "clickhouse", "delete", "pod/old", "service/old", "configmap/old")
 
 
-def grants(after: str, password: str) -> list[str]:
-    lines = printed(GUIDE, after).replace("…", password).replace("CREATE USER", "CREATE USER OR REPLACE").splitlines()
+def grants(block: str, password: str) -> list[str]:
+    lines = block.replace("…", password).replace("CREATE USER", "CREATE USER OR REPLACE").splitlines()
     return [line for line in lines if not line.startswith("--")]
 
 
@@ -73,11 +73,11 @@ def imported(bed: Bed) -> list[str]:
     members, password = bed.members, secrets.token_hex(16)
     for table in ("visits_view", "visits_daily", "visits"):
         members.sql("ch-0", f"DROP TABLE IF EXISTS shop.{table} ON CLUSTER main SYNC")
-    for statement in grants("On every new server:", password):
+    for statement in grants(snippets.IMPORT_AUTHOR_GRANTS, password):
         members.everywhere(statement)
     bed.secret(SPACE, "import-shop", **{"password": password, "from-password": password})
     with old_server(bed) as old:
-        for statement in (*SCHEMA, INSERT.format(0, 1000), *grants("On every server of the source:", password)):
+        for statement in (*SCHEMA, INSERT.format(0, 1000), *grants(snippets.IMPORT_SOURCE_GRANTS, password)):
             old(statement)
         seen = [run_job(bed)]
         old(INSERT.format(1000, 1))

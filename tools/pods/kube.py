@@ -40,12 +40,6 @@ def check(what: str, found: object, wanted: object) -> str:
     return f"{what}: {found!r}"
 
 
-def printed(page: str, after: str) -> str:
-    """The page's first code block after that text."""
-    rest = (ROOT / page).read_text(encoding="utf-8").split(after, 1)[1]
-    return rest.split("```")[1].partition("\n")[2]
-
-
 class Kubernetes:
     def __init__(self, kubeconfig: Path) -> None:
         self.kubeconfig = kubeconfig

@@ -4,8 +4,9 @@ import os
 import re
 
 import sample
+import snippets
 from beds import Bed
-from kube import ROOT, TOOLS, check, printed, run
+from kube import ROOT, TOOLS, check, run
 from members import PODS
 
 
@@ -17,10 +18,9 @@ def words(output: str) -> list[str]:
 def first_screen(bed: Bed) -> list[str]:
     """The README's manifest and commands give the output that it shows, and the candidate's rows on every replica"""
     manifest = sample.prepare(bed)
-    shown = printed("README.md", "<!-- manifest -->")
-    check(f"the README's manifest, against {manifest}", shown, (ROOT / manifest).read_text(encoding="utf-8"))
+    check(f"the README's manifest, against {manifest}", snippets.README_MANIFEST, (ROOT / manifest).read_text(encoding="utf-8"))
     seen = []
-    for step in printed("README.md", "<!-- commands -->").split("$ ")[1:]:
+    for step in snippets.README_COMMANDS.split("$ ")[1:]:
         command, _, output = step.partition("\n")
         said = run("sh", "-c", command, env=bed.env | {"PATH": f"{TOOLS}:{os.environ['PATH']}"})
         check(command, words(said), words(output))
