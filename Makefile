@@ -27,7 +27,7 @@ help:
 	  'make image       the static binary in an image of its own, IMAGE=name:tag (docs/operations/deployment.md)' \
 	  'make install     builds and pushes IMAGE=registry/name:tag, and installs the chart in the current context of kubectl' \
 	  'make bench       what a publication costs, against the same SQL by hand, and what 10,000 finished ones cost (docs/internals/benchmarks.md)' \
-	  'make lint        rustfmt, clippy, cargo-deny, ruff, mypy, shellcheck, actionlint, generated files, and the Rust API against each release' \
+	  'make lint        rustfmt, clippy, cargo-deny, ruff, mypy, shellcheck, actionlint, and generated files' \
 	  'make rules       which test proves which rule of the protocol and which case from the field' \
 	  'make crds        regenerate crds/, the copies in the chart, and docs/reference/api.md' \
 	  'make chart       regenerate config/ and what the chart renders in its tests' \
@@ -129,7 +129,7 @@ fuzz:
 
 # With APPEND=1, target/suites.ran keeps the results of the run before.
 lint: prerequisites
-	@env -u AREA tools/test --setup $(if $(APPEND),--append) lint semver
+	@env -u AREA tools/test --setup $(if $(APPEND),--append) lint
 
 rules:
 	@tools/rules

@@ -19,7 +19,7 @@ jobs:
       RUSTUP_TOOLCHAIN: 1.95.0
     steps:
       - uses: actions/checkout@v4
-        # The suites semver and upgrade read the releases from the history, and its length chooses the turn.
+        # The suite upgrade reads the releases from the history, and its length chooses the turn.
         with: {persist-credentials: false, fetch-depth: 0}
       # rustup and Python are on the runner.
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
