@@ -1,7 +1,7 @@
-//! What releases 0.1.1 to 0.1.6 stored: records in format 2, with the features of each, and their receipts.
+//! What releases 0.1.1 to 0.1.7 stored: records in format 2, with the features of each, and their receipts.
 
 use super::records::raw;
-use super::{BACKFILLS, FEATURES, LEDGERS, REBUILDS, TAILS, UNIONS, stored_by, text};
+use super::{BACKFILLS, FEATURES, IMPORTS, LEDGERS, REBUILDS, TAILS, UNIONS, stored_by, text};
 use publication_operator::receipts::DOCUMENT_KEY;
 use publication_protocol::facade::FacadeBinding;
 use publication_protocol::receipt::{ExtendedDocument, account, verify_extended};
@@ -38,6 +38,7 @@ fn a_record_of_any_feature_opens_and_is_written_back_unchanged() {
     assert!(written_back(LEDGERS).contains("rebuild"));
     assert!(written_back(TAILS).contains("rebuild"));
     assert!(written_back(UNIONS).contains("rebuild"));
+    assert!(written_back(IMPORTS).contains("set"));
 }
 
 // proves: B-5, O-2
@@ -72,4 +73,5 @@ fn every_receipt_verifies_and_matches_its_record() {
     assert!(verified(LEDGERS).contains(&2));
     assert!(verified(TAILS).contains(&2));
     assert!(verified(UNIONS).contains(&2));
+    assert!(verified(IMPORTS).contains(&2));
 }

@@ -10,6 +10,7 @@ pub const BACKFILLS: &str = "0.1.3";
 pub const LEDGERS: &str = "0.1.4";
 pub const TAILS: &str = "0.1.5";
 pub const UNIONS: &str = "0.1.6";
+pub const IMPORTS: &str = "0.1.7";
 
 pub fn fixture(name: &str) -> String {
     fixture_of(FIRST, name)

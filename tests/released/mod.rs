@@ -12,6 +12,6 @@ mod words;
 
 use crate::checkout::root;
 use fixtures::{
-    BACKFILLS, FEATURES, FIRST, LEDGERS, REBUILDS, TAILS, UNIONS, assert_keeps, fixture, stored, stored_by,
-    text,
+    BACKFILLS, FEATURES, FIRST, IMPORTS, LEDGERS, REBUILDS, TAILS, UNIONS, assert_keeps, fixture, stored,
+    stored_by, text,
 };

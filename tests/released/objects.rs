@@ -1,6 +1,8 @@
 //! Objects of every kind, with their status.
 
-use super::{BACKFILLS, FEATURES, FIRST, LEDGERS, REBUILDS, TAILS, UNIONS, assert_keeps, stored_by, text};
+use super::{
+    BACKFILLS, FEATURES, FIRST, IMPORTS, LEDGERS, REBUILDS, TAILS, UNIONS, assert_keeps, stored_by, text,
+};
 use publication_operator::api::{
     ClusterPublication, Extended, ExtendedCluster, ExtendedPublication, ExtendedSet, PublicationApproval,
     PublicationCluster, PublicationVerdict, TablePlacement,
@@ -39,4 +41,8 @@ fn the_types_keep_every_field() {
     round_trip::<ExtendedSet>(UNIONS, "publicationsets");
     round_trip::<PublicationApproval>(UNIONS, "publicationapprovals");
     round_trip::<TablePlacement>(UNIONS, "tableplacements");
+    round_trip::<ExtendedPublication>(IMPORTS, "clusterpublications");
+    round_trip::<ExtendedCluster>(IMPORTS, "publicationclusters");
+    round_trip::<ExtendedSet>(IMPORTS, "publicationsets");
+    round_trip::<PublicationApproval>(IMPORTS, "publicationapprovals");
 }

@@ -6,11 +6,11 @@ use publication_e2e::cluster::{CLUSTER, Client};
 use publication_e2e::error::Context;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM};
 use publication_e2e::poll::{Seen, eventually};
-use publication_e2e::{Error, Result, paths};
+use publication_e2e::{Error, Result};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 use tempfile::TempDir;
@@ -31,6 +31,7 @@ impl Running {
     /// Adds the addresses and the logins to the line. `$ask` in it is a command that waits for [`Question::answer`].
     /// The source is always behind its proxy, and the new server only if `is_proxied`.
     pub fn start(
+        program: &Path,
         stage: &Stage<'_>,
         line: &str,
         variables: &BTreeMap<String, String>,
@@ -44,7 +45,7 @@ impl Running {
         // The loop also ends when the run's folder is gone.
         let ask = "touch asked; while [ -e asked ]; do sleep 0.05; done";
         let words = words(line).into_iter().map(|word| if word == "$ask" { ask } else { word });
-        let mut command = Command::new(paths::operator()?);
+        let mut command = Command::new(program);
         command.args(words).args(["-n", NAMESPACE, "--cluster", &format!("{PLATFORM}/{CLUSTER_OBJECT}")]);
         if line.starts_with("import") && !line.contains("--from-url") && !line.contains("--cancel") {
             command.args(["--from-url", &stage.source.proxy.url()]);

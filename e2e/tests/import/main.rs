@@ -16,7 +16,7 @@ mod traces;
 
 use bed::Bed;
 use libtest_mimic::{Arguments, Trial};
-use publication_e2e::{Result, trial};
+use publication_e2e::{Result, paths, trial};
 use stage::{Shape, Stage};
 use std::ops::Range;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -76,6 +76,9 @@ fn main() {
         trials.push(suite.trial(&format!("judge_seed_{seed}"), judge::shape(seed), play));
     }
     trials.retain(|trial| only.is_empty() || only.split_whitespace().any(|it| trial.name().contains(it)));
+    // The suite `upgrade` builds the release that these need.
+    trials
+        .retain(|trial| !trial.name().starts_with("imports/upgrade/") || paths::released_operator().is_ok());
     let conclusion = libtest_mimic::run(&arguments, trials);
     // The exit runs no destructor, and the servers must end.
     drop(suite);

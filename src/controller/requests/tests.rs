@@ -126,13 +126,23 @@ fn objects_are_bounded_but_a_rollback_keeps_its_own() {
 /// With another name or spec, a request that is open during an upgrade would be published twice or refused.
 // proves: W-2
 #[test]
-fn a_row_of_release_0_1_2_finds_its_object() {
+fn a_row_of_a_release_finds_its_object() {
+    rows_find_their_objects(
+        include_str!("../../../tests/fixtures/0.1.2/requests.jsonl"),
+        include_str!("../../../tests/fixtures/0.1.2/clusterpublications.jsonl"),
+    );
+    rows_find_their_objects(
+        include_str!("../../../tests/fixtures/0.1.7/requests.jsonl"),
+        include_str!("../../../tests/fixtures/0.1.7/clusterpublications.jsonl"),
+    );
+}
+
+fn rows_find_their_objects(rows: &str, objects: &str) {
     let cluster = ObjectRef::new("analytics").within("platform");
-    let objects = include_str!("../../../tests/fixtures/0.1.2/clusterpublications.jsonl").lines();
     let objects: Vec<Arc<ExtendedPublication>> =
-        objects.map(|line| Arc::new(serde_json::from_str(line).unwrap())).collect();
+        objects.lines().map(|line| Arc::new(serde_json::from_str(line).unwrap())).collect();
     let mut compared = 0;
-    for line in include_str!("../../../tests/fixtures/0.1.2/requests.jsonl").lines() {
+    for line in rows.lines() {
         let stored: Value = serde_json::from_str(line).unwrap();
         let column = |name: &str| stored[name].as_str().unwrap();
         let Some(object) = objects.iter().find(|it| column("object").ends_with(&it.name_any())) else {

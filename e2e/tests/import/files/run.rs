@@ -9,7 +9,7 @@ use publication_e2e::error::Context;
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::poll::eventually;
 use publication_e2e::proxy::{Fault, Installed, Rule};
-use publication_e2e::{Error, Result};
+use publication_e2e::{Error, Result, paths};
 use rustix::process::Signal;
 use serde::Deserialize;
 use serde_json::Value;
@@ -23,6 +23,8 @@ pub struct Run {
     /// It gets `-o json`, unless `text` is set.
     run: String,
     text: bool,
+    /// The command is that of the last release. Only the files in `upgrade/` may ask for it.
+    released: bool,
     variables: BTreeMap<String, String>,
     meanwhile: Vec<Meanwhile>,
     /// One of these is the exit code. The default is 0, or 1 with `refuses`. `null` is an end by a signal.
@@ -118,7 +120,8 @@ impl Run {
             self.meanwhile.iter().any(|it| matches!(it.at, Moment::BeforeNew(_) | Moment::AfterNew(_)));
         let mut events = std::mem::take(&mut self.meanwhile).into_iter().peekable();
         let mut held = events.peek().and_then(|event| event.at.hold(player.stage));
-        let mut running = Running::start(player.stage, &line, &self.variables, is_proxied)?;
+        let program = if self.released { paths::released_operator()? } else { paths::operator()? };
+        let mut running = Running::start(&program, player.stage, &line, &self.variables, is_proxied)?;
         let question = running.question();
         while let Some(event) = events.next() {
             let is_reached = match (&event.at, &held) {

@@ -9,7 +9,7 @@ use crate::source::Origin;
 use crate::stage::{DatabaseEngine, Server, Shape, Stage};
 use publication_e2e::error::Context;
 use publication_e2e::proxy::{Fault, Rule};
-use publication_e2e::{Error, Result};
+use publication_e2e::{Error, Result, paths};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use rustix::process::Signal;
@@ -134,7 +134,7 @@ async fn run(
     kill: Option<&Kill>,
 ) -> Result<(Outcome, bool)> {
     let line = format!("{} -o json", line.replace("$db", &stage.old.database));
-    let mut running = Running::start(stage, &line, &BTreeMap::new(), kill.is_some())?;
+    let mut running = Running::start(&paths::operator()?, stage, &line, &BTreeMap::new(), kill.is_some())?;
     let question = running.question();
     let mut has_struck = false;
     if let Some(kill) = kill.filter(|kill| !kill.is_in_the_pause) {

@@ -1,6 +1,8 @@
 //! Today's CRDs keep the objects of each release.
 
-use super::{BACKFILLS, FEATURES, FIRST, LEDGERS, REBUILDS, TAILS, UNIONS, assert_keeps, stored_by, text};
+use super::{
+    BACKFILLS, FEATURES, FIRST, IMPORTS, LEDGERS, REBUILDS, TAILS, UNIONS, assert_keeps, stored_by, text,
+};
 use kube::api::{Patch, PatchParams};
 use publication_e2e::kubernetes::{ChartInstall, ControlPlane, Kind};
 use publication_e2e::manifests::namespace;
@@ -47,6 +49,8 @@ async fn the_crds_accept_every_object_and_prune_nothing() {
         (TAILS, &of_rebuilds[..3]),
         (UNIONS, &kinds[..]),
         (UNIONS, &of_rebuilds[2..]),
+        (IMPORTS, &of_rebuilds[..3]),
+        (IMPORTS, &[(Kind::Set, "publicationsets"), (Kind::Approval, "publicationapprovals")]),
     ];
     for (release, kinds) in releases {
         for (kind, file) in kinds {
