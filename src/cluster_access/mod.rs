@@ -3,6 +3,8 @@
 
 pub(crate) mod checks;
 pub(crate) mod credentials;
+#[cfg(test)]
+mod digest_tests;
 pub(crate) mod discovery;
 pub(crate) mod examination;
 pub(crate) mod owner;

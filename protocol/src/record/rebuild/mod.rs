@@ -425,3 +425,29 @@ impl Rebuild {
 pub(crate) fn table_names(stored: &[(String, String)]) -> Vec<TableName> {
     stored.iter().cloned().map(|(database, table)| TableName { database, table }).collect()
 }
+
+#[cfg(test)]
+mod digest_tests {
+    use super::*;
+
+    /// A receipt has this digest. The value comes from release 0.1.7, and must never change.
+    // proves: O-1
+    #[test]
+    fn stored_rebuilds_keep_their_proofs() {
+        let files = [
+            include_str!("../../../../tests/fixtures/0.1.2/rebuilds.jsonl"),
+            include_str!("../../../../tests/fixtures/0.1.4/rebuilds.jsonl"),
+            include_str!("../../../../tests/fixtures/0.1.6/rebuilds.jsonl"),
+            include_str!("../../../../tests/fixtures/0.1.7/rebuilds.jsonl"),
+        ];
+        let mut all = Canonical::new("test");
+        for line in files.into_iter().flat_map(str::lines) {
+            let row: serde_json::Value = serde_json::from_str(line).unwrap();
+            if row["phase"] != "REBUILD_TURN" && row["phase"] != "REBUILD_SUCCEEDED" {
+                let rebuild: Rebuild = serde_json::from_str(row["payload"].as_str().unwrap()).unwrap();
+                all = all.bytes(rebuild.rebuilt().proof.bytes());
+            }
+        }
+        assert_eq!(all.digest().short(), "d70d22022789");
+    }
+}
