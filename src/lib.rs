@@ -2,6 +2,7 @@
 #![warn(unreachable_pub)]
 
 pub mod api;
+mod author;
 #[cfg(test)]
 #[allow(dead_code, unreachable_pub)]
 #[path = "../protocol/tests/support/build.rs"]

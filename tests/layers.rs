@@ -198,6 +198,7 @@ fn operator_folders_import_only_earlier_ones() {
         "presentation",
         "planner",
         "controller",
+        "author",
         "loader",
         "diff",
         "import",

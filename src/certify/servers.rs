@@ -5,7 +5,7 @@ use crate::api::CERTIFY_PREFIX;
 use crate::loader::{Error, Session, Target};
 use publication_protocol::sql::quoting::{identifier, literal};
 use serde::Deserialize;
-use serde::de::{DeserializeOwned, IgnoredAny};
+use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
 
 type Result<T> = std::result::Result<T, Error>;
@@ -102,9 +102,9 @@ impl Servers {
     }
 
     pub(super) async fn execute(&self, sql: &str) -> Result<()> {
-        let done = self.session.rows::<IgnoredAny>(sql, &[]).await;
+        let done = self.session.execute(sql, &[]).await;
         // The statement's beginning names the step and its table.
-        done.map(drop).map_err(|error| error.within(sql.split(" SETTINGS ").next().unwrap_or(sql)))
+        done.map_err(|error| error.within(sql.split(" SETTINGS ").next().unwrap_or(sql)))
     }
 
     /// Creates a table, a view or a dictionary on every server.

@@ -225,18 +225,20 @@ impl Side<'_> {
         select: Select,
         mut take: impl FnMut(T),
     ) -> Result<()> {
-        let mut rest = Vec::new();
+        let (mut rest, mut count) = (Vec::new(), 0);
         let lines = |bytes: &[u8]| {
             rest.extend_from_slice(bytes);
             let whole = memchr::memrchr(b'\n', &rest).map_or(0, |at| at + 1);
             for row in serde_json::Deserializer::from_slice(&rest[..whole]).into_iter() {
                 take(row?);
+                count += 1;
             }
             rest.drain(..whole);
             Ok(())
         };
-        self.download(&format!("{} FORMAT JSONEachRow", self.sql_on(&self.servers, select)), lines).await?;
-        self.check_is_whole(&rest)
+        let sql = format!("{} FORMAT JSONEachRow", self.sql_on(&self.servers, select));
+        let promised = self.download(&sql, lines).await?;
+        self.check_is_whole(&rest, count, promised)
     }
 
     async fn read_words(
@@ -245,28 +247,29 @@ impl Side<'_> {
         width: usize,
         mut take: impl FnMut(&[u64]) -> std::io::Result<()>,
     ) -> Result<()> {
-        let (mut rest, mut words) = (Vec::new(), Vec::new());
+        let (mut rest, mut words, mut count) = (Vec::new(), Vec::new(), 0);
         let rows = |bytes: &[u8]| {
             rest.extend_from_slice(bytes);
             let whole = rest.len() - rest.len() % (width * WORD_BYTES);
             words.clear();
             words.extend(rest[..whole].as_chunks::<WORD_BYTES>().0.iter().copied().map(u64::from_le_bytes));
             rest.drain(..whole);
+            count += words.len() / width;
             words.chunks(width).try_for_each(&mut take)
         };
-        self.download(&format!("{sql} FORMAT RowBinary"), rows).await?;
-        self.check_is_whole(&rest)
+        let promised = self.download(&format!("{sql} FORMAT RowBinary"), rows).await?;
+        self.check_is_whole(&rest, count, promised)
     }
 
-    fn check_is_whole(&self, rest: &[u8]) -> Result<()> {
+    fn check_is_whole(&self, rest: &[u8], received: usize, promised: u64) -> Result<()> {
         if rest.is_empty() {
-            Ok(())
+            self.cluster.session.check_count(received, promised)
         } else {
             Err(Unavailable(format!("the answer about {} ends in the middle of a row", self.table.shown())))
         }
     }
 
-    async fn download(&self, sql: &str, take: impl FnMut(&[u8]) -> std::io::Result<()>) -> Result<()> {
+    async fn download(&self, sql: &str, take: impl FnMut(&[u8]) -> std::io::Result<()>) -> Result<u64> {
         let (id, size) = (
             format!("{}-{:08x}", self.site.tag, rand::random::<u32>()),
             (4 * sql.len()).max(1 << 18).to_string(),

@@ -184,6 +184,8 @@ async fn lines(session: &Session, sql: &str) -> Result<Vec<String>> {
         body.extend_from_slice(bytes);
         Ok(())
     };
-    session.download(&format!("{sql} FORMAT TabSeparatedRaw"), &[], keep).await?;
-    Ok(String::from_utf8_lossy(&body).lines().map(str::to_owned).collect())
+    let promised = session.download(&format!("{sql} FORMAT TabSeparatedRaw"), &[], keep).await?;
+    let lines = Vec::from_iter(String::from_utf8_lossy(&body).lines().map(str::to_owned));
+    session.check_count(lines.len(), promised)?;
+    Ok(lines)
 }

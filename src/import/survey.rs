@@ -16,6 +16,7 @@ use crate::presentation::text::size;
 use publication_protocol::rebuild::candidate::redesign::deduplication::PLAIN_WINDOW;
 use publication_protocol::sql::lexer::has_name;
 use publication_protocol::sql::quoting::literal;
+use publication_protocol::sql::secrets::Masked;
 use publication_protocol::types::identity::Names;
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -130,11 +131,13 @@ impl Import<'_> {
     /// Gives the messages of those whose two statements the new server prints differently, or cannot parse.
     async fn confirmed(&self, drifts: impl IntoIterator<Item = Drift>) -> Result<Vec<String>> {
         let printed = async |statement: &str| {
+            let masked = Masked::new(statement);
             let select = format!(
                 "SELECT name FROM (SELECT formatQuerySingleLineOrNull({}) AS name) WHERE name IS NOT NULL",
-                literal(statement)
+                literal(&masked.sql)
             );
-            self.shared.destination.end.names(&select).await
+            let printed = self.shared.destination.end.names(&select).await;
+            printed.map(|printed| Vec::from_iter(printed.iter().map(|it| masked.restore(it))))
         };
         let mut messages = Vec::new();
         for Drift { source, new, message } in drifts {

@@ -27,12 +27,9 @@ impl Query {
     }
 
     async fn analyse(session: &Session, target: &Target, text: &str) -> Result<(Statement, Vec<Field>)> {
-        // Not all of them, which would exceed a low max_result_rows.
-        let formats = format!(
-            "SELECT name FROM system.formats WHERE positionCaseInsensitive({}, name) > 0",
-            literal(text)
-        );
-        let formats = session.names(&formats).await?;
+        // In one row, which a low max_result_rows allows.
+        let formats = "SELECT arrayStringConcat(groupArray(it), ' ') AS name FROM (SELECT name AS it FROM system.formats)";
+        let formats = Vec::from_iter(session.names(formats).await?.concat().split(' ').map(str::to_owned));
         let statement = Statement::parse(text, &formats).map_err(Error::Refused)?;
         let settings = [
             ("database", target.database.as_str()),

@@ -8,6 +8,7 @@ use publication_protocol::rebuild::candidate::redesign::{Field, Redesign, Refusa
 use publication_protocol::sql::engine::Engine;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::literal;
+use publication_protocol::sql::secrets::Masked;
 use publication_protocol::sql::shape::Shape;
 
 fn option(field: Field) -> &'static str {
@@ -33,11 +34,11 @@ impl Target {
         redesign: &Redesign,
         dropped: &[String],
     ) -> Result<String> {
-        let draft = redesign.draft(&self.definition.shape()?, dropped)?;
+        let draft = Masked::new(&redesign.draft(&self.definition.shape()?, dropped)?);
         let printed =
-            session.names(&format!("SELECT formatQuerySingleLine({}) AS name", literal(&draft))).await;
+            session.names(&format!("SELECT formatQuerySingleLine({}) AS name", literal(&draft.sql))).await;
         let printed = printed.map_err(|error| error.within(&redesign.fields(option)))?;
-        self.beside(&redesign.shape(&printed.concat())?)
+        self.beside(&redesign.shape(&draft.restore(&printed.concat()))?)
     }
 
     /// The same for a candidate that is like another table of the database.

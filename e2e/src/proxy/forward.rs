@@ -11,10 +11,10 @@ use hyper::body::{Body, Frame, SizeHint};
 
 use super::log::{Entry, Outcome};
 use super::rules::{Fault, Installed};
-use super::statement::Statement;
+use super::statement::{Statement, StatementKind};
 use crate::error::{Context, Error, Result};
 
-const EXCEPTION_CODE: &str = "X-ClickHouse-Exception-Code";
+pub(super) const EXCEPTION_CODE: &str = "X-ClickHouse-Exception-Code";
 /// A server answers a query before it gives up its `query_id`. Until then it refuses a repetition, without effect.
 const SAME_ID_IS_RUNNING: &str = "216";
 
@@ -67,6 +67,17 @@ pub(super) async fn carry(
             withheld(&entry, &forward(upstream, request, &entry).await?);
             rule.reach();
             exception(code)
+        }
+        Fault::Disguised(disguise) => {
+            let mut answer = Response::default();
+            if Statement::read(request.uri(), request.body()).kind == StatementKind::Select {
+                answer = forward(upstream, request, &entry).await?;
+                withheld(&entry, &answer);
+            } else {
+                entry.outcome(Outcome::NotForwarded);
+            }
+            rule.reach();
+            Ok(disguise.applied_to(answer).map(Answering::whole))
         }
         Fault::Around(hook) => {
             let statement = Statement::read(request.uri(), request.body());

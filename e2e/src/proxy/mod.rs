@@ -3,6 +3,7 @@
 //! Without a rule every request goes through verbatim, on an upstream connection of its own, once. A request that
 //! was taken is carried to its end even when the client has gone: that is what a network does.
 
+mod disguise;
 mod forward;
 mod hook;
 mod log;
@@ -26,6 +27,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{oneshot, watch};
 use tokio::task::{JoinHandle, JoinSet};
 
+pub use disguise::Disguise;
 pub use hook::Hook;
 pub use log::{Log, Outcome, Record};
 pub use overlay::Overlay;

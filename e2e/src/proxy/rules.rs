@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 
+use super::disguise::Disguise;
 use super::hook::Hook;
 use super::statement::{Statement, StatementKind};
 use crate::error::{Error, Result};
@@ -39,6 +40,8 @@ pub enum Fault {
     Exception(u16),
     /// Forwarded; the answer is replaced with such an error.
     ExceptionAfterEffect(u16),
+    /// Answered with HTTP 200 all the same. A read is forwarded for its rows, and any other statement is not.
+    Disguised(Disguise),
     /// Forwarded and answered unchanged, between the two steps of the hook.
     Around(Hook),
 }

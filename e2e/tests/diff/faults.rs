@@ -6,7 +6,7 @@ use crate::servers::Servers;
 use publication_e2e::cluster::Lane;
 use publication_e2e::error::Context;
 use publication_e2e::poll::{Seen, eventually};
-use publication_e2e::proxy::{Fault, Rule};
+use publication_e2e::proxy::{Disguise, Fault, Rule};
 use publication_e2e::{Result, ports};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
@@ -32,7 +32,8 @@ pub async fn at_each_request(db: Database) -> Result<()> {
         proxy.clear_log();
         proxied.diff(line, json!({"exit": exit})).await?;
         for nth in 1..=proxy.records().len() {
-            for fault in [Fault::TruncateBody, Fault::Exception(241)] {
+            let disguised = Disguise::ALL.map(Fault::Disguised);
+            for fault in [Fault::TruncateBody, Fault::Exception(241)].into_iter().chain(disguised) {
                 let what = format!("{fault:?} at request {nth}");
                 proxy.clear_rules();
                 let rule = proxy.rule(Rule::new(fault).nth(nth));
@@ -46,6 +47,49 @@ pub async fn at_each_request(db: Database) -> Result<()> {
                 results.push(require(rule.hits() == 1, &what));
             }
         }
+    }
+    all(results)
+}
+
+/// The reads of both tables fail alike, so their answers are equal.
+pub async fn on_both_sides(db: Database) -> Result<()> {
+    db.sql(THREE_TABLES).await?;
+    let (proxied, proxy) = db.behind_proxy().await?;
+    let mut results = Vec::new();
+    for disguise in Disguise::ALL {
+        proxy.clear_rules();
+        proxy.rule(Rule::new(Fault::Disguised(disguise)).containing("FORMAT RowBinary").lasting());
+        let says = match disguise {
+            Disguise::ErrorHeader
+            | Disguise::ErrorAfterRows
+            | Disguise::TaggedError
+            | Disguise::JsonError => Disguise::MESSAGE,
+            Disguise::CompressedError => "compresses answers",
+            Disguise::RowsMissing => "was cut off",
+            Disguise::XmlError | Disguise::Page => "",
+        };
+        let outcome = proxied.diff("$db.a $db.other", json!({"exit": 3, "says": [says]})).await;
+        results.push(outcome.context(format!("{disguise:?}")));
+    }
+    all(results)
+}
+
+/// The server has sent a progress header, and with it HTTP 200, when the reads fail. The length of the message decides whether
+/// it can pass for rows.
+pub async fn after_a_progress_header(db: Database) -> Result<()> {
+    db.sql("ALTER USER $db SETTINGS readonly = 2, send_progress_in_http_headers = 1, http_headers_progress_interval_ms = 1, interactive_delay = 1000")
+        .await?;
+    let mut results = Vec::new();
+    for length in 0..24 {
+        for (view, rows) in [("a", 200), ("b", 170)] {
+            db.sql(&format!(
+                "CREATE OR REPLACE VIEW {view} AS SELECT number AS id FROM numbers({rows}) \
+                 WHERE sleepEachRow(0.0005) + throwIf(number = 150, 'broken{}') = 0 SETTINGS max_block_size = 50",
+                "!".repeat(length)
+            ))
+            .await?;
+        }
+        results.push(db.diff("$db.a $db.b", json!({"exit": 3, "says": ["DB::Exception: broken"]})).await);
     }
     all(results)
 }

@@ -43,6 +43,8 @@ const ON_A_SERVER: &[(&str, Play)] = &[
     ("live_difference_that_goes_away", |db| live::difference_goes_away(db).boxed_local()),
     ("live_table_under_inserts", |db| live::under_inserts(db).boxed_local()),
     ("fault_at_each_request", |db| faults::at_each_request(db).boxed_local()),
+    ("fault_on_both_sides", |db| faults::on_both_sides(db).boxed_local()),
+    ("fault_after_a_progress_header", |db| faults::after_a_progress_header(db).boxed_local()),
     ("fault_of_a_proxy_that_drops_settings", |db| faults::dropped_settings(db).boxed_local()),
     ("fault_of_a_proxy_that_cuts_idle_connections", |db| faults::idle_connections(db).boxed_local()),
     ("ctrl_c_ends_the_queries", |db| faults::ctrl_c(db).boxed_local()),

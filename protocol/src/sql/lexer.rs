@@ -28,17 +28,17 @@ impl Token {
 
 /// Who wrote a text.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Author {
+pub(super) enum Author {
     /// It quotes every unusual name. Stored digests depend on these tokens.
     Server,
     /// A bare name may begin with a digit or contain `$`, so a number is a word too. There may be heredocs and `#` comments.
     Person,
 }
 
-struct Lexeme {
+pub(super) struct Lexeme {
     /// None for a quote or a comment that never ends.
-    token: Option<Token>,
-    span: Range<usize>,
+    pub(super) token: Option<Token>,
+    pub(super) span: Range<usize>,
 }
 
 /// Splits a text into tokens, without comments; `None` when a quote or comment never ends.
@@ -129,7 +129,7 @@ pub(crate) fn inside(text: &str) -> Option<&str> {
     text.trim().strip_prefix('(')?.strip_suffix(')').filter(|content| bracketed(content).is_some())
 }
 
-fn lexemes(text: &str, author: Author) -> Vec<Lexeme> {
+pub(super) fn lexemes(text: &str, author: Author) -> Vec<Lexeme> {
     let mut all = Vec::new();
     let tags = if author == Author::Person { last_tags(text) } else { BTreeMap::new() };
     let mut rest = text.trim_start();

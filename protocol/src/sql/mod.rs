@@ -11,6 +11,7 @@ pub(crate) mod parentheses;
 pub mod parse;
 pub mod quoting;
 pub(crate) mod refreshable;
+pub mod secrets;
 pub mod shape;
 pub(crate) mod sharding_key;
 pub mod values;

@@ -1,7 +1,8 @@
 //! How a command reaches ClickHouse as the author. The password is never an argument, which other users could see.
 
+use crate::author::{self, Session};
 use crate::cli::failure::Stop;
-use crate::loader::{self, Session};
+use crate::clickhouse::TlsMaterial;
 use clap::{Arg, Args, ValueHint};
 use std::path::{Path, PathBuf};
 
@@ -90,11 +91,11 @@ impl Login<'_> {
             None => std::env::var(self.password_variable).unwrap_or_default(),
         };
         let ca = self.ca_file.map(|file| read("ca-file", file)).transpose()?.map(String::into_bytes);
-        Ok(Session::new(loader::Login {
+        Ok(Session::new(author::Login {
             url: self.url.to_owned(),
             user: self.user.to_owned(),
             password,
-            ca,
+            tls: TlsMaterial { ca_pem: ca, client: None },
         })?)
     }
 }

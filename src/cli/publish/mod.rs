@@ -147,7 +147,7 @@ async fn publish(args: &Args) -> Result<u8, Stop> {
     let request: Vec<&str> =
         query.iter().chain(values).map(String::as_str).chain(args.table.request()).collect();
     let submission: Submission<'_> = Submission::new(&args.options, spec, &request).await?;
-    let session = || Ok::<_, Stop>(args.connection.session()?.with_parameters(&parameters));
+    let session = || Ok::<_, Stop>(args.connection.session()?.with_parameters(&parameters, text));
     let (object, shards) = match (submission.earlier().await?, &query) {
         // The same query may have new rows. Only an invocation id says that this is the same run.
         (Some(object), Some(_)) if object.spec.invocation_id.is_none() && has_succeeded(&object) => {

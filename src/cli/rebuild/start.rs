@@ -8,7 +8,7 @@ use crate::api::{Check, Rebalance, RebuildDefinition, TableRebuild, TableRebuild
 use crate::cli::confirm;
 use crate::cli::failure::Stop;
 use crate::cli::output::note;
-use crate::cli::submit::labelled;
+use crate::cli::submit::{check_no_secret, labelled};
 use crate::cluster_access::rebuild::flow;
 use crate::wait::Wait;
 use kube::ResourceExt;
@@ -50,6 +50,7 @@ pub(super) async fn start(subject: &Subject<'_>, checks: Vec<Value>) -> Result<O
     if !checks.is_empty() {
         manifest["spec"]["checks"] = Value::Array(checks);
     }
+    check_no_secret(&manifest["spec"], "Move that part into a function with CREATE FUNCTION")?;
     // The operator defines the candidate of `replicate`. Only ClickHouse knows the old definition for an undo, and the Distributed table for a rebalance.
     let object = if args.replicate {
         Some(candidate::post(subject, &manifest).await?)
@@ -57,6 +58,10 @@ pub(super) async fn start(subject: &Subject<'_>, checks: Vec<Value>) -> Result<O
         candidate::create(subject, manifest, definition).await?
     } else {
         manifest["spec"]["definition"] = json!(definition);
+        check_no_secret(
+            &manifest["spec"],
+            "Set CLICKHOUSE_URL and CLICKHOUSE_USER, so that the command creates the table itself",
+        )?;
         Some(candidate::post(subject, &manifest).await?)
     };
     let Some(object) = object else { return Ok(None) };

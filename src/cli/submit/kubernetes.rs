@@ -7,6 +7,7 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, Shared, select_all};
 use kube::core::NamespaceResourceScope;
 use kube::{Api, Client, Resource};
+use publication_protocol::sql::secrets::{self, Secret};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::time::Duration;
@@ -14,6 +15,20 @@ use tokio::signal::unix::{SignalKind, signal};
 
 /// With this parameter the API server validates an object, and stores nothing.
 pub(in crate::cli) const DRY_RUN: &str = "&dryRun=All";
+
+/// Refuses SQL with a password or a key in any of the fields that are to go into an object.
+pub(in crate::cli) fn check_no_secret(fields: &Value, remedy: &str) -> Result<(), Stop> {
+    match fields {
+        Value::Object(fields) => fields.values().try_for_each(|it| check_no_secret(it, remedy)),
+        Value::Array(items) => items.iter().try_for_each(|it| check_no_secret(it, remedy)),
+        Value::String(sql) => secrets::find(sql).first().map_or(Ok(()), |Secret { function, .. }| {
+            Err(Stop::Refused(format!(
+                "the SQL has a password or a key in {function}(), and would be stored in a Kubernetes object that others can read. {remedy}"
+            )))
+        }),
+        _ => Ok(()),
+    }
+}
 
 #[derive(Clone)]
 pub(in crate::cli) struct Kube {

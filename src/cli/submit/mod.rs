@@ -6,7 +6,7 @@ mod kubernetes;
 mod options;
 mod spec;
 
-pub(super) use kubernetes::{DRY_RUN, Kube};
+pub(super) use kubernetes::{DRY_RUN, Kube, check_no_secret};
 pub(super) use options::{Options, cluster, duration};
 pub(super) use spec::{Rows, Spec};
 
@@ -65,6 +65,7 @@ impl<K> Deref for Submission<'_, K> {
 impl<'a, K: Followed> Submission<'a, K> {
     /// `options` give the invocation id and the deadline. `more` is whatever else tells two requests apart.
     pub(super) async fn new(options: &'a Options, spec: Spec, more: &[&str]) -> Result<Self, Stop> {
+        check_no_secret(&spec.to_json(), "Move that part into a view")?;
         let mut kube = Kube::connect(&options.access, options.namespace.as_ref()).await?;
         kube.catch_signals(None)?;
         Ok(Self::through(kube, options, spec, more))

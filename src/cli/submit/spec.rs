@@ -44,7 +44,7 @@ impl Rows {
 
 impl Spec {
     /// Only what is set, so that a request without new features fits an older CRD and keeps its digest.
-    pub(super) fn to_json(&self) -> Value {
+    pub(in crate::cli) fn to_json(&self) -> Value {
         let mut spec = json!(self);
         spec["rows"] = without_unset(json!(self.rows));
         spec["tables"] = self.tables.iter().map(Self::to_json).collect();

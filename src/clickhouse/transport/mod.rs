@@ -27,7 +27,7 @@ pub(super) mod wire;
 use super::rows::Read;
 use super::sql::Sql;
 use clickhouse::error::Error as ClientError;
-use clickhouse::{Client, RowOwned, RowRead};
+use clickhouse::{Client, QuerySummary, RowOwned, RowRead};
 use error::{ServerError, error_response, read_failure};
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy;
@@ -135,7 +135,7 @@ pub struct OneShot {
 /// The answer of a one-shot call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Answer {
-    /// Status 200, whole body read, no exception in it.
+    /// Status 200, and the whole body is empty or has only rows.
     Done {
         /// Whether there was no body at all: a mutation has none.
         empty: bool,
@@ -320,6 +320,11 @@ async fn all_rows<T: RowOwned + RowRead, C: Default + Extend<T>>(
         rows.extend([row]);
         count += 1;
     }
+    // A proxy that speaks HTTP/1.0 to the server passes on a part of an answer as if it were whole.
+    let promised = cursor.summary().and_then(QuerySummary::result_rows).unwrap_or_default();
+    if promised > 0 && promised != count as u64 {
+        return Err(ClientError::Network("the answer has other rows than the server has sent".into()));
+    }
     Ok(rows)
 }
 
@@ -337,10 +342,19 @@ fn calls(traffic: Traffic) -> u32 {
 }
 
 fn judge(body: &[u8]) -> Answer {
-    match ServerError::find(&String::from_utf8_lossy(body)) {
+    let body = String::from_utf8_lossy(body);
+    match ServerError::find(&body) {
         Some(error) => Answer::Exception(error),
-        None => Answer::Done { empty: body.is_empty() },
+        None if body.is_empty() || is_rows(&body) => Answer::Done { empty: body.is_empty() },
+        None => Answer::Broken,
     }
+}
+
+/// A statement that answers at all gives several columns, such as a host and its status. A proxy's page does not.
+fn is_rows(body: &str) -> bool {
+    let mut tabs = body.lines().map(|line| line.matches('\t').count());
+    let first = tabs.next().unwrap_or_default();
+    body.ends_with('\n') && first > 0 && tabs.all(|count| count == first)
 }
 
 fn exception(error: &ClientError) -> Option<ServerError> {

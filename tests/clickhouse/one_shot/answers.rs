@@ -151,6 +151,10 @@ async fn not_sent_is_said_only_when_no_byte_was_written() {
     }
     let server = Server::start(Script::KeepAlive(answer("200 OK", "", "h\t9000\t0\t\t0\t0\n"))).await;
     assert_eq!(bootstrap(server.port).await, BootstrapOutcome::Answered(None));
+    for body in ["<html>\n\t<body>Please sign in</body>\n</html>\n", "Ok.\n", "h\t9000\t0\t\t1\t0\nh\t90"] {
+        let server = Server::start(Script::KeepAlive(answer("200 OK", "", body))).await;
+        assert_eq!(bootstrap(server.port).await, BootstrapOutcome::Unknown, "{body}");
+    }
     let late = "Code: 159. DB::Exception: Watching task is executing longer. (TIMEOUT_EXCEEDED)\n";
     let server = Server::start(Script::KeepAlive(answer("408 X", "", late))).await;
     assert_eq!(bootstrap(server.port).await, BootstrapOutcome::Answered(Some(159)));

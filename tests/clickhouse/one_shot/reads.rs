@@ -88,6 +88,20 @@ async fn reads_are_bounded() {
     }
 }
 
+// proves: B-2
+#[tokio::test]
+async fn a_read_has_as_many_rows_as_the_server_has_sent() {
+    for (sent, failure) in [(1, None), (2, Some(NoAnswer(Silence::Cut)))] {
+        let mut answer = slot_with(b"{}");
+        let header = format!("X-ClickHouse-Summary: {{\"result_rows\":\"{sent}\"}}\r\n");
+        let after_the_status = "HTTP/1.1 200 OK\r\n".len();
+        answer.splice(after_the_status..after_the_status, header.bytes());
+        let server = Server::start(Script::KeepAlive(answer)).await;
+        let read = Authority::new(connection(server.port)).read_all("k").await;
+        assert_eq!(read.failures.first().map(|(_, failure)| *failure), failure);
+    }
+}
+
 /// Which read, at which member; what the text is stays where it is.
 // proves: B-2, C-4
 #[tokio::test]

@@ -1,5 +1,6 @@
 //! `publish`, as an author or a scheduler runs it.
 
+mod answers;
 mod balanced;
 pub mod desk;
 mod differential;
@@ -9,6 +10,7 @@ mod generated;
 mod meaning;
 mod order;
 mod schedule;
+mod secrets;
 mod spellings;
 mod tables;
 mod writes;
@@ -25,7 +27,8 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use tokio::io::AsyncReadExt;
 
-pub const AREA: &[&[Case]] = &[CASES, formats::CASES, spellings::CASES, writes::CASES];
+pub const AREA: &[&[Case]] =
+    &[CASES, answers::CASES, formats::CASES, secrets::CASES, spellings::CASES, writes::CASES];
 
 const CASES: &[Case] = &[
     case("publish_sums_up_on_a_terminal", 2, |s| Box::pin(on_a_terminal(s))),

@@ -21,6 +21,7 @@ use crate::record::rebuild::{Creation, Origin, Rebuild};
 use crate::sql::engine::Engine;
 use crate::sql::parse::TableName;
 use crate::sql::quoting::literal;
+use crate::sql::secrets::{self, Secret};
 use crate::sql::shape::Shape;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -52,6 +53,11 @@ pub(super) async fn prepare(
     check_request(request, &snapshot, target)?;
     let old = shape_of(&target.create_query)?;
     let draft = redesign.draft(&old, &request.dropped_columns).map_err(Refusal::finding)?;
+    if let Some(Secret { function, .. }) = secrets::find(&draft).first() {
+        return Err(wrong(format!(
+            "it has a password or a key in {function}(), which the query log and Keeper would show; {OWN_CANDIDATE}"
+        )));
+    }
     let printed = reader.ask().text(TextOf::Formatted(draft.clone())).await.map_err(|error| match reader
         .refused(error)
     {

@@ -8,7 +8,7 @@ use crate::cli::failure::{Failure, Stop};
 use crate::cli::output::{Format, note, put, tell};
 use crate::cli::publish::Args;
 use crate::cli::publish::connection::PASSWORD_VARIABLE;
-use crate::cli::submit::labelled;
+use crate::cli::submit::{check_no_secret, labelled};
 use publication_protocol::types::canonical::Canonical;
 use serde_json::{Value, json};
 
@@ -21,6 +21,8 @@ pub(in crate::cli::publish) async fn print(args: &Args, query: &str) -> Result<u
     }
     // This refuses a missing login, and a URL with a password in it.
     args.connection.session()?;
+    check_no_secret(&json!(query), "Use a named collection, or move that part of the query into a view")?;
+    check_no_secret(&args.terms.spec()?.to_json(), "Move that part into a view")?;
     let command = PodCommand::new(args, query)?;
     if command.value("clickhouse-cluster").is_none_or(str::is_empty) {
         return Err(Stop::Refused(
