@@ -48,8 +48,10 @@ impl Outcome {
         }
         let keeps_whole_rows =
             [old, new].iter().all(|it| matches!(it.family, Family::Plain | Family::Replacing));
-        let compares_all =
-            !method.needs_the_log() && !method.criteria.outlives_target && added_values(method).is_some();
+        let compares_all = !method.needs_the_log()
+            && !method.criteria.is_approximate
+            && !method.criteria.outlives_target
+            && added_values(method).is_some();
         ((is_by_key || keeps_whole_rows) && compares_all).then_some(Self::Doubtful)
     }
 }

@@ -15,6 +15,8 @@ use std::num::NonZeroU16;
 
 /// The aggregate functions whose results do not depend on the order of merges, apart from the rounding of floats.
 const UNORDERED: [&str; 7] = ["min", "max", "uniq", "uniqexact", "groupbitand", "groupbitor", "groupbitxor"];
+/// A state of one of these functions holds more than the result by which it is compared.
+const HOLD_MORE: [&str; 5] = ["avg", "uniq", "uniqexact", "argmin", "argmax"];
 /// Each of these is one bit of a revision.
 const ITEMS_REVISION: u32 = 2;
 const TYPES_REVISION: u32 = 4;
@@ -65,8 +67,10 @@ pub struct Criteria {
     pub(crate) columns_left_out: Vec<String>,
     /// In a union, rows with the same key and version may differ in these columns, which each server has filled itself (Y-21).
     pub stamped: Vec<String>,
-    /// The comparison can miss a lost row, because that may change only columns that are not compared. Only `system.query_log` then
-    /// shows that a part was dropped.
+    /// A compared value can change unnoticed: a sum of floats within its tolerance, or a state that keeps its result.
+    pub(crate) is_approximate: bool,
+    /// The comparison can miss a lost row, because that may change only columns that are not compared, or not exactly. Only
+    /// `system.query_log` then shows that a part was dropped.
     pub(crate) needs_the_log: bool,
 }
 
@@ -121,12 +125,13 @@ impl Criteria {
             _ => Content::Row,
         };
         let left_out = content.left_out(new, is_copied);
+        let is_approximate = content.is_approximate(new);
         let needs_the_log = match &content {
             Content::Row => false,
             Content::Presence => true,
             Content::Aggregates(all) => {
                 !all.iter().any(|it| it.function == "countMerge")
-                    && left_out.iter().any(|it| is_copied(it) && new.combines(it))
+                    && (is_approximate || left_out.iter().any(|it| is_copied(it) && new.combines(it)))
             }
         };
         let identity = hashed_identity(new);
@@ -158,6 +163,7 @@ impl Criteria {
             regroups: is_widened || joins,
             columns_left_out: left_out.iter().map(|it| it.name.clone()).collect(),
             stamped: Vec::new(),
+            is_approximate,
             needs_the_log,
             content,
         }
@@ -198,6 +204,13 @@ impl Criteria {
 }
 
 impl Content {
+    fn is_approximate(&self, table: &Side) -> bool {
+        let holds_more =
+            |column: &Column| named_by(column).is_some_and(|it| HOLD_MORE.contains(&plain(&it).as_str()));
+        let rounds = matches!(self, Self::Aggregates(all) if all.iter().any(|it| it.error > 0));
+        rounds || table.stored_columns().into_iter().any(holds_more)
+    }
+
     fn has_only_sums(&self, mapping: &Mapping) -> bool {
         let Self::Aggregates(all) = self else { return false };
         // The checksum multiplies each value by a hash of its key, and has only as many bits as the column. With 8 or 16 bits it could
@@ -313,6 +326,38 @@ pub(crate) fn first_compared_hour(started_seconds: u64, now_seconds: u64) -> u64
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::observation::rebuild::{Structure, Table};
+    use crate::types::code::ErrorCode;
+
+    // proves: Y-15
+    #[test]
+    fn a_value_that_is_not_compared_exactly_needs_the_log() {
+        for (data_type, is_approximate) in [
+            ("SimpleAggregateFunction(sum, UInt64)", false),
+            ("SimpleAggregateFunction(max, Float32)", false),
+            ("SimpleAggregateFunction(sum, Float64)", true),
+            ("AggregateFunction(sum, UInt8)", false),
+            ("AggregateFunction(avgIf, UInt8, UInt8)", true),
+            ("AggregateFunction(uniq, String)", true),
+        ] {
+            let table = Table {
+                engine: "AggregatingMergeTree".into(),
+                engine_full: "AggregatingMergeTree".into(),
+                create_query: "CREATE TABLE db.t (k UInt64)".into(),
+                ..Table::default()
+            };
+            let columns = [("k", "UInt64"), ("v", data_type)].map(|(name, data_type)| Column {
+                name: name.into(),
+                data_type: data_type.into(),
+                ..Column::default()
+            });
+            let structure =
+                Structure { columns: columns.into(), sorting_key: "k".into(), ..Structure::default() };
+            let side = || Side::of(&table, &structure, ErrorCode::TargetInvalid).unwrap();
+            let criteria = Criteria::of(&Mapping::of(side(), side(), &[], &[].into()).unwrap(), false, false);
+            assert_eq!([criteria.is_approximate, criteria.needs_the_log], [is_approximate; 2], "{data_type}");
+        }
+    }
 
     // proves: Y-8
     #[test]
