@@ -69,6 +69,8 @@ pub(super) struct Table {
     pub marks: Pair<Marks>,
     /// Each partition that had to be copied again has the time that this took.
     repeated: BTreeMap<String, Duration>,
+    /// The source's writers have stopped.
+    is_paused: bool,
     pub report: TableReport,
 }
 
@@ -83,6 +85,7 @@ impl Table {
             known: BTreeMap::new(),
             marks: Pair::default(),
             repeated: BTreeMap::new(),
+            is_paused: false,
             report,
         }
     }
@@ -122,6 +125,7 @@ impl Table {
 
     /// Only the partitions that change from now on count for the pause.
     pub(super) fn begin_pause(&mut self) {
+        self.is_paused = true;
         self.repeated.clear();
         self.report.seconds = 0.0;
     }
@@ -142,7 +146,7 @@ impl Table {
                 Known::Outdated => Change::Written,
             });
             if change == Some(Change::None) {
-                self.known.insert(id, Known::Equal(now));
+                self.remember(id, Known::Equal(now));
             } else if now.both().iter().any(|it| it.rows() > 0) {
                 self.known.extend((change == Some(Change::Written)).then(|| (id.clone(), Known::Outdated)));
                 open.push(Open { id, rows: now.left.rows(), change });
@@ -151,6 +155,13 @@ impl Table {
         (self.report.rows, self.report.partitions) = (marks.left.rows(), marks.left.partitions());
         self.marks = marks;
         open
+    }
+
+    fn remember(&mut self, id: String, mut known: Known) {
+        if let Known::Equal(marks) = &mut known {
+            marks.left.may_lose_parts = !self.is_paused && !self.is_live();
+        }
+        self.known.insert(id, known);
     }
 
     /// Tells whether all of these partitions were found or made equal.
@@ -180,7 +191,7 @@ impl Table {
                 self.repeated.insert(id.clone(), begun.elapsed());
             }
             are_equal &= matches!(known, Known::Equal(_));
-            self.known.insert(id, known);
+            self.remember(id, known);
             shared.progress.advance(self.name(), rows);
         }
         self.report.seconds = self.repeated.values().sum::<Duration>().as_secs_f64();

@@ -42,6 +42,8 @@ pub(in crate::import) struct Mark {
     patches: BTreeMap<String, Mark>,
     /// An insert with a lower block number than these may still commit, or be fetched.
     may_get_late_blocks: bool,
+    /// Someone may still drop one of these parts. A merge of its two neighbours then has the name of a merge of all three.
+    pub may_lose_parts: bool,
 }
 
 /// The partitions of one table, by their ids.
@@ -96,12 +98,12 @@ impl Mark {
             .map(|(id, now)| now.change_since(before.patches.get(id).unwrap_or(&unpatched), false));
         let is_gone = |old: &Part| old.rows > 0 && !self.parts.iter().any(|it| it.rows > 0 && it.covers(old));
         let has_lost_rows = before.parts.iter().any(is_gone) || (keeps_rows && self.rows() != before.rows());
-        let each = self.parts.iter().filter(|it| it.rows > 0).map(|part| before.change_to(part));
+        let each = self.parts.iter().filter(|it| it.rows > 0).map(|part| before.change_to(part, keeps_rows));
         each.chain(patched).fold(if has_lost_rows { Change::Unclear } else { Change::None }, Change::max)
     }
 
     /// Tells how a later part has come from these.
-    fn change_to(&self, part: &Part) -> Change {
+    fn change_to(&self, part: &Part, keeps_rows: bool) -> Change {
         let sources = Vec::from_iter(self.parts.iter().filter(|it| part.covers(it)));
         let ends =
             sources.first().zip(sources.last()).map(|(first, last)| (first.first_block, last.last_block));
@@ -113,7 +115,8 @@ impl Mark {
         let has_gap = sources.windows(2).any(|it| it[0].last_block + 1 < it[1].first_block);
         let is_merged = sources.iter().all(|it| it.level < part.level)
             && sources.iter().map(|it| it.mutation).max() == Some(part.mutation)
-            && !(has_gap && self.may_get_late_blocks);
+            && !(has_gap && self.may_get_late_blocks)
+            && (keeps_rows || sources.len() < 3 || !self.may_lose_parts);
         if is_same || is_merged { Change::None } else { Change::Unclear }
     }
 }
