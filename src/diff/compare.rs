@@ -1,4 +1,7 @@
 //! Compares two sides in at most three reads of each: the buckets, the hashes in the buckets that differ, and the rows with those hashes.
+//!
+//! Floats, aggregate states and TTLs can make right tables differ. So if such tables do, they are compared once more with allowances,
+//! which can only tell a certain difference from a doubtful one.
 
 use super::Result;
 use super::report::{RowReport, SideReport, TableReport, Verdict};
@@ -13,8 +16,10 @@ use crate::loader::Error::Refused;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
-/// Rows that both TTLs expire within this time are left out.
+/// A row that both TTLs expire within this time is no certain difference, because it may go between two reads.
 pub(super) const EXPIRY_SECONDS: u64 = 3_600;
+/// The clocks of two servers may differ by this much.
+pub(super) const CLOCK_SECONDS: u64 = 10;
 const NARROW: &str = "Compare rows that no longer change, with --where";
 
 /// Gives the report of two tables, or of one table on two replicas.
@@ -23,7 +28,6 @@ pub(super) async fn compare(
     options: &Options,
     tell: &dyn Fn(&str),
 ) -> TableReport {
-    let mut report = TableReport::of(sides.each().map(described));
     let prepared = futures::try_join!(
         sides.left.prepare(options.without_final),
         sides.right.prepare(options.without_final)
@@ -31,12 +35,71 @@ pub(super) async fn compare(
     let tables = sides.each().map(|it| &it.table);
     let plan =
         prepared.and_then(|_| Plan::of(tables, options, sides.right.site.now_seconds()).map_err(Refused));
-    let compared = match &plan {
-        Ok(plan) => Comparison { sides: &sides, plan, options, tell, report: &mut report }.run().await,
-        Err(unknown) => Err(unknown.clone()),
+    let plan = match plan {
+        Ok(plan) => plan,
+        Err(unknown) => {
+            let mut report = TableReport::of(sides.each().map(described));
+            report.cannot_tell(&unknown);
+            return report;
+        }
     };
-    compared.unwrap_or_else(|unknown| report.cannot_tell(&unknown));
+    let Some(strict) = plan.strict() else { return by_plan(&sides, &plan, options, tell).await.0 };
+    let (first, differs) =
+        by_plan(&sides, &strict, &Options { shown_rows: 0, ..options.clone() }, tell).await;
+    if !differs {
+        return first;
+    }
+    let (mut report, differs) = by_plan(&sides, &plan, options, tell).await;
+    if !differs {
+        doubts(&plan, &first).into_iter().for_each(|why| report.cannot_tell(&Refused(why)));
+    }
     report
+}
+
+/// Also tells whether it has found rows that differ, or too many that may.
+async fn by_plan(
+    sides: &Pair<Side<'_>>,
+    plan: &Plan<'_>,
+    options: &Options,
+    tell: &dyn Fn(&str),
+) -> (TableReport, bool) {
+    let mut report = TableReport::of(sides.each().map(described));
+    let now = sides.each().map(|it| it.site.now_seconds() + it.site.age().as_secs());
+    let begun_seconds = now.left.max(now.right);
+    let closer = Comparison { sides, plan, options, tell, begun_seconds, report: &mut report }.run().await;
+    if let Err(unknown) = &closer {
+        report.cannot_tell(unknown);
+    }
+    (report, matches!(closer, Ok(Closer::Different | Closer::Unfinished)))
+}
+
+/// Says what may explain the differences in the report of the strict plan. It gives at least one cause.
+fn doubts(plan: &Plan<'_>, strict: &TableReport) -> Vec<String> {
+    let is_unpaired = strict.changed == 0 || strict.only_left + strict.only_right > 0;
+    let names = |is_rounded: bool| {
+        let suspects = plan.columns.iter().filter(|it| {
+            it.has_allowance()
+                && matches!(it.way, Way::Rounded(_)) == is_rounded
+                && (is_unpaired || strict.changed_columns.contains_key(&it.name))
+        });
+        Some(Vec::from_iter(suspects.map(|it| it.name.as_str())).join(", ")).filter(|it| !it.is_empty())
+    };
+    let mut doubts = Vec::new();
+    doubts.extend(names(true).map(|names| format!(
+        "these sums or averages of floats may differ, but rounding could explain their results: {names}. --allow-rounding accepts that, unless an average has another number of rows"
+    )));
+    doubts.extend(names(false).map(|names| format!(
+        "these aggregate states have equal results, but may hold other values: {names}. --ignore-column leaves one out"
+    )));
+    if plan.expired(0).is_some() && (is_unpaired || doubts.is_empty()) {
+        doubts.push(
+            "rows that both TTLs expire within the hour may differ. Leave them out with --where".to_owned(),
+        );
+    }
+    if doubts.is_empty() {
+        doubts.push(format!("rows differed at first, but not in a later read. {NARROW}"));
+    }
+    doubts
 }
 
 pub(super) fn described(side: &Side<'_>) -> SideReport {
@@ -49,6 +112,8 @@ struct Comparison<'a> {
     plan: &'a Plan<'a>,
     options: &'a Options,
     tell: &'a dyn Fn(&str),
+    /// It is the later of the two servers' times.
+    begun_seconds: u64,
     report: &'a mut TableReport,
 }
 
@@ -67,7 +132,7 @@ enum Closer {
 type Partitions = Option<BTreeMap<u64, Vec<Partition>>>;
 
 impl Comparison<'_> {
-    async fn run(mut self) -> Result<()> {
+    async fn run(mut self) -> Result<Closer> {
         let Pair { left, right } = self.sides;
         if left.table.name == right.table.name
             && left.servers.iter().map(|it| it.id).eq(right.servers.iter().map(|it| it.id))
@@ -88,6 +153,9 @@ impl Comparison<'_> {
         }
         self.report.key_is_unique =
             !self.options.key.is_empty() || self.plan.tables.both().iter().any(|it| it.is_final());
+        self.queries()
+            .at_once(async |(side, queries)| side.check_shards_agree(queries.count()).await)
+            .await?;
         let before = self.partitions().await?;
         let mut buckets = self.buckets().await?;
         for (side, read) in [&mut self.report.left, &mut self.report.right].into_iter().zip(buckets.both()) {
@@ -110,7 +178,10 @@ impl Comparison<'_> {
             closer = Closer::Equal;
         }
         self.conclude(&closer, &buckets, &selection);
-        if self.report.verdict == Verdict::Equal { self.check_signs().await } else { Ok(()) }
+        if self.report.verdict == Verdict::Equal {
+            self.check_signs().await?;
+        }
+        Ok(closer)
     }
 
     fn conclude(&mut self, closer: &Closer, buckets: &Pair<Buckets>, selection: &Selection) {
@@ -185,7 +256,12 @@ impl Comparison<'_> {
         let step = EXPIRY_SECONDS / 2;
         let now_seconds =
             self.sides.right.site.now_seconds() + self.sides.right.site.age().as_secs() / step * step;
-        self.sides.each().zip(Queries::of(self.plan, now_seconds + EXPIRY_SECONDS))
+        let expired_at_seconds = if self.plan.is_strict {
+            self.begun_seconds + CLOCK_SECONDS
+        } else {
+            now_seconds + EXPIRY_SECONDS
+        };
+        self.sides.each().zip(Queries::of(self.plan, expired_at_seconds))
     }
 
     async fn partitions(&self) -> Result<Pair<Partitions>> {

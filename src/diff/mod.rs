@@ -201,13 +201,6 @@ impl<'a> Run<'a> {
             if side.cluster.policies.is_none() {
                 self.warn(format!("your login may not list the row policies of {}. It needs SHOW ROW POLICIES and SELECT on system.row_policies", side.cluster.session.label()));
             }
-            if side.table.storage == Storage::Elsewhere && side.cluster.servers.iter().any(|it| it.shard > 1)
-            {
-                self.warn(format!(
-                    "{} was read on one server, so of a local table it shows only one shard",
-                    side.table.shown()
-                ));
-            }
         }
         let (name, tell) = (sides.right.table.shown(), self.tell);
         self.report

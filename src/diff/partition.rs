@@ -3,7 +3,7 @@
 //! The copy will take further inserts, so this also compares what FINAL does not show: deleted keys, cancelling rows, and the
 //! insides of aggregate states.
 
-use super::compare::EXPIRY_SECONDS;
+use super::compare::{CLOCK_SECONDS, EXPIRY_SECONDS};
 use super::report::{TableReport, Verdict};
 use super::rules::buckets::Total;
 use super::rules::pair::Pair;
@@ -16,8 +16,6 @@ use super::{Result, Subject, found};
 use crate::loader::Error::Refused;
 use publication_protocol::sql::parse::TableName;
 
-/// The clocks of the two servers may differ by this much.
-const CLOCK_SECONDS: u64 = 10;
 /// The answer to [`Queries::total`] has this many words before those of the unsure columns, and one after them.
 const FIXED_WORDS: usize = 6;
 
@@ -25,7 +23,8 @@ const FIXED_WORDS: usize = 6;
 pub(crate) enum Likeness {
     Same,
     /// All that can be told is equal. These columns seem to differ, but another order of merges would explain that.
-    /// The list is empty if only the bytes of states differ, or rows that expire within the hour.
+    /// The list is empty if only the rounding of floats differs, what states hold beyond their results, or rows that expire
+    /// within the hour.
     Alike(Vec<String>),
     Different,
 }
@@ -71,7 +70,7 @@ impl<'a> Partitions<'a> {
         let unsure =
             Vec::from_iter(plan.columns.iter().filter(|it| it.way == Way::Unsure).map(|it| it.name.clone()));
         let ignored_columns = [unsure.clone(), plan.only_on.right.clone()].concat();
-        let options = Options { ignored_columns, shown_rows, ..options(id) };
+        let options = Options { ignored_columns, shown_rows, allows_rounding: true, ..options(id) };
         let subject = Subject::Tables(self.sides.each().map(|it| it.table.name.clone()));
         let mut report = super::run(self.sides.each().map(|it| it.site), &subject, &options, &|_| {}).await;
         let mut report = report.tables.pop().ok_or_else(|| Refused(report.could_not_tell.join(". ")))?;

@@ -89,7 +89,7 @@ pub(crate) struct SideReport {
     pub servers: Vec<String>,
     /// It is none if the rows were not read.
     pub rows: Option<u64>,
-    /// These further rows were left out, because the TTLs of both tables expire them within the hour.
+    /// These further rows were left out, because the TTLs of both tables have expired them, or will within the hour.
     pub rows_expiring: u64,
     /// Only this side has these columns.
     pub own_columns: Vec<String>,

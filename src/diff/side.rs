@@ -161,6 +161,37 @@ impl Side<'_> {
         })
     }
 
+    /// A view is read on the server of the URL, where it shows only one shard of a local table. So each shard must `count` the same.
+    pub(super) async fn check_shards_agree(&self, count: Select) -> Result<()> {
+        let Cluster { name, servers, silent, settings, .. } = &*self.cluster;
+        let shards = servers.iter().map(|it| it.shard).chain(silent.iter().map(|it| it.shard));
+        let shards = BTreeSet::from_iter(shards).len();
+        let Some(name) = name.as_ref().filter(|_| self.table.may_read_local_tables && shards > 1) else {
+            return Ok(());
+        };
+        let sql = format!(
+            "SELECT * FROM cluster({}, view({})) SETTINGS {settings}",
+            literal(name),
+            self.sql_on(&self.servers, count)
+        );
+        let (shown, mut totals) = (self.table.shown(), Vec::new());
+        let add = |words: &[u64]| {
+            totals.push(words[1..].to_vec());
+            Ok(())
+        };
+        let unread = format!(
+            "cannot tell whether {shown} shows the rows of all shards. Create it on every server, or compare only this server with --local"
+        );
+        self.read_words(&sql, 3, add).await.map_err(|error| error.within(&unread))?;
+        if totals.len() == shards && totals.iter().all(|it| *it == totals[0]) {
+            return Ok(());
+        }
+        Err(Refused(format!(
+            "{shown} has other rows on each shard, so no server shows all of them. Let it read Distributed tables, or compare each shard with --local. \
+             If its rows are changing, select those that no longer do with --where"
+        )))
+    }
+
     async fn stored_rows(&self) -> Result<BTreeMap<u64, u64>> {
         #[derive(Deserialize)]
         struct Stored {

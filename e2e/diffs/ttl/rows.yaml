@@ -14,9 +14,14 @@
     INSERT INTO conditional SELECT * FROM kept;
     INSERT INTO packed SELECT * FROM kept;
     INSERT INTO b SELECT * FROM kept WHERE id >= 4;
+# Row 3 is still alive, and only one side has it.
 - diff: $db.a $db.b
-  exit: 0
+  exit: 3
+  says: [within the hour]
   table: {left: {rows: 5, rowsExpiring: 5}, right: {rows: 5, rowsExpiring: 1}}
+- diff: $db.a $db.b --where "id != 3"
+  exit: 0
+  table: {left: {rows: 6, rowsExpiring: 3}, right: {rows: 6, rowsExpiring: 0}}
 - diff: $db.kept $db.b
   exit: 1
   counts: [4, 0, 0]

@@ -12,12 +12,12 @@
     CREATE TABLE states_b AS states_a;
     INSERT INTO states_a SELECT 1, sumState(0.3), 0.3;
     INSERT INTO states_b SELECT 1, sumState(0.1 + 0.2), 0.1 + 0.2;
-- diff: $db.a $db.b
-  exit: 0
-- diff: $db.states_a $db.states_b
-  exit: 0
+- {diff: $db.a $db.b, exit: 3, says: [revenue, --allow-rounding]}
+- {diff: $db.a $db.b --allow-rounding, exit: 0}
+- {diff: $db.states_a $db.states_b, exit: 3, says: ["revenue, simple"]}
+- {diff: $db.states_a $db.states_b --allow-rounding, exit: 0}
 # A float that no engine adds up gets no allowance.
-- diff: $db.plain_a $db.plain_b
+- diff: $db.plain_a $db.plain_b --allow-rounding
   exit: 1
 # A cent moves from one key to another, so the table's total stays.
 - sql: INSERT INTO b VALUES (5, 0.01), (6, -0.01)
@@ -29,5 +29,5 @@
   exit: 1
   counts: [0, 0, 2]
 - sql: INSERT INTO b VALUES (7, nan), (8, inf)
-- diff: $db.a $db.b
+- diff: $db.a $db.b --allow-rounding
   exit: 0

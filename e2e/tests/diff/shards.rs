@@ -26,6 +26,7 @@ pub async fn play(lane: Lane) -> Result<()> {
         db.diff("$db.a $db.c --clickhouse-cluster missing", json!({"exit": 3, "says": ["missing"]})).await,
         other_sharding(&db).await,
         fronts(&db).await,
+        views_of_local_tables(&db).await,
         plain_copies(&db).await,
         some_servers(&db).await,
         other_shard_hides_rows(&db).await,
@@ -96,6 +97,26 @@ async fn fronts(db: &Database) -> Result<()> {
         db.diff("$db.a_all $db.c_all", json!({"exit": 1, "counts": [0, 0, 1]})).await,
         // The view has all rows on each server, and must not count once for each shard.
         db.diff("$db.a_view $db.b", json!({"exit": 0, "table": {"left": {"rows": 1000}}})).await,
+    ])
+}
+
+/// `a` and `c` differ only in the second shard. Each shard has all rows of `whole`.
+async fn views_of_local_tables(db: &Database) -> Result<()> {
+    db.everywhere(&format!(
+        "CREATE VIEW a_part AS SELECT * FROM a FINAL;
+        CREATE VIEW c_part AS SELECT * FROM c FINAL;
+        CREATE TABLE a_merge AS a ENGINE = Merge($db, '^a$');
+        CREATE TABLE whole {COLUMNS} ENGINE = MergeTree ORDER BY id AS {ORDERS};
+        CREATE VIEW whole_view AS SELECT * FROM whole"
+    ))
+    .await?;
+    db.sql("CREATE VIEW c_here AS SELECT * FROM c FINAL").await?;
+    all([
+        db.diff("$db.a_part $db.c_part", json!({"exit": 3, "says": ["other rows on each shard"]})).await,
+        db.diff("$db.a_merge $db.a", json!({"exit": 3, "says": ["other rows on each shard"]})).await,
+        db.diff("$db.a $db.c_here", json!({"exit": 3, "says": ["Create it on every server"]})).await,
+        db.diff("$db.a_part $db.c_part --local", json!({"exit": 0})).await,
+        db.diff("$db.whole_view $db.a", json!({"exit": 0, "never": ["warning"]})).await,
     ])
 }
 

@@ -52,6 +52,9 @@ pub(super) struct Args {
     /// Accept rows that only the right side has, as after a rebuild under inserts.
     #[arg(long)]
     allow_new_rows: bool,
+    /// Accept merged sums and averages of floats that differ by no more than rounding could cause.
+    #[arg(long)]
+    allow_rounding: bool,
     /// Compare the stored rows, without FINAL.
     #[arg(long)]
     no_final: bool,
@@ -184,6 +187,7 @@ async fn compare(
         key: args.key.iter().map(|it| it.trim().to_owned()).collect(),
         without_final: args.no_final,
         allows_new_rows: args.allow_new_rows,
+        allows_rounding: args.allow_rounding,
         shown_rows: args.show.unwrap_or(by_default).into(),
         partition_id: None,
     };

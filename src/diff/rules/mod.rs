@@ -1,6 +1,6 @@
 //! Decides what is compared, writes the SQL, and judges the answers. Nothing here asks a server.
 //!
-//! A file imports only those before it: `pair`, `text`, `clusters`, `policies`, `table`, `values`, `filter`, `plan`, `sql`, `buckets`, `pairing`.
+//! A file imports only those before it: `pair`, `text`, `clusters`, `policies`, `states`, `table`, `values`, `filter`, `plan`, `sql`, `buckets`, `pairing`.
 
 pub(super) mod buckets;
 pub(super) mod clusters;
@@ -10,6 +10,7 @@ pub(super) mod pairing;
 pub(super) mod plan;
 pub(super) mod policies;
 pub(super) mod sql;
+mod states;
 pub(super) mod table;
 pub(super) mod text;
 mod values;

@@ -2,6 +2,7 @@
 
 use super::filter::Filter;
 use super::pair::Pair;
+use super::states::State;
 use super::table::{Column, Merging, Table};
 use super::values::{Types, argument, shown};
 use publication_protocol::sql::data_type::{Kind, Type};
@@ -28,8 +29,9 @@ const UNORDERED: [&str; 13] = [
 const ADDING: [&str; 6] = ["sum", "sumwithoverflow", "summap", "summappedarrays", "sumforeach", "avg"];
 /// These combinators do not change how two results are combined.
 const COMBINATORS: [&str; 5] = ["if", "ornull", "ordefault", "array", "distinct"];
-/// How far two sums of each type may differ, as a share of the sum plus one. A rebuild allows the same.
-const ALLOWANCES: [(&str, f64); 3] = [("BFloat16", 1e-1), ("Float32", 1e-3), ("Float64", 1e-6)];
+/// How far rounding can part two sums of each type, as a share of the sum plus one. For Float32 that is about 2,000 additions, and
+/// a partition has fewer parts than that. For Float64 it also covers the remainder of amounts that cancel out.
+const ALLOWANCES: [(&str, f64); 3] = [("BFloat16", 1e-1), ("Float32", 1e-4), ("Float64", 1e-9)];
 
 /// What the user has asked for.
 #[derive(Debug, Clone, Default)]
@@ -40,6 +42,8 @@ pub(crate) struct Options {
     pub key: Vec<String>,
     pub without_final: bool,
     pub allows_new_rows: bool,
+    /// Sums of floats are equal if rounding explains their difference.
+    pub allows_rounding: bool,
     /// It is the number of differing rows whose values are reported.
     pub shown_rows: usize,
     /// Only this partition is read, so FINAL does not see the others.
@@ -61,6 +65,8 @@ pub(super) struct Value {
     /// It is the column, or the result of its aggregate state.
     pub plain: String,
     pub hashed: String,
+    /// It takes the place of `hashed` in a strict plan: with every digit of a float, and all that a state holds.
+    pub strict: String,
     pub shown: String,
 }
 
@@ -71,7 +77,8 @@ pub(in crate::diff) struct Compared {
     pub(super) values: Pair<Value>,
 }
 
-#[derive(Debug)]
+/// What differs under this plan surely differs. Only what is equal under [`Plan::strict`] is equal.
+#[derive(Debug, Clone)]
 pub(in crate::diff) struct Plan<'a> {
     pub tables: Pair<&'a Table>,
     pub columns: Vec<Compared>,
@@ -84,6 +91,9 @@ pub(in crate::diff) struct Plan<'a> {
     pub(super) partition_id: Option<String>,
     /// New rows are expected at the recent values of this column. It is set only if they are allowed.
     pub(super) time_column: Option<String>,
+    /// It also compares the rows that expire within the hour.
+    pub is_strict: bool,
+    allows_rounding: bool,
 }
 
 impl<'a> Plan<'a> {
@@ -108,7 +118,7 @@ impl<'a> Plan<'a> {
         });
         let common = tables.left.columns.iter().filter(is_wanted).filter_map(|it| {
             let both = Pair { left: tables.left.column(&it.name)?, right: tables.right.column(&it.name)? };
-            (both.left.is_stored() || both.right.is_stored()).then(|| Compared::of(tables, both))
+            (both.left.is_stored() || both.right.is_stored()).then(|| Compared::of(tables, both, options))
         });
         let mut plan = Self {
             tables,
@@ -119,6 +129,8 @@ impl<'a> Plan<'a> {
             filter: options.filter.as_ref().map(|it| it.for_both(tables, now_seconds)),
             partition_id: options.partition_id.clone(),
             time_column: None,
+            is_strict: false,
+            allows_rounding: options.allows_rounding,
         };
         plan.add_key_expressions(&options.ignored_columns);
         if plan.columns.is_empty() && plan.only_on.both().iter().all(|it| it.is_empty()) {
@@ -136,6 +148,20 @@ impl<'a> Plan<'a> {
         Ok(plan)
     }
 
+    /// Gives the plan without any allowance that the user has not asked for, or none if this one has none.
+    pub(in crate::diff) fn strict(&self) -> Option<Self> {
+        let mut strict = Self { is_strict: true, ..self.clone() };
+        for Compared { way, values, .. } in &mut strict.columns {
+            if matches!(way, Way::Rounded(_)) && !self.allows_rounding {
+                *way = Way::Exact;
+            }
+            for value in [&mut values.left, &mut values.right] {
+                value.hashed.clone_from(&value.strict);
+            }
+        }
+        (self.expired(0).is_some() || self.columns.iter().any(Compared::has_allowance)).then_some(strict)
+    }
+
     /// Where a key has only `toDate(at)`, a merge keeps the `at` of an arbitrary row. The expression itself is then compared like a column.
     fn add_key_expressions(&mut self, ignored: &[String]) {
         for (table, other) in [(self.tables.left, self.tables.right), (self.tables.right, self.tables.left)] {
@@ -148,11 +174,8 @@ impl<'a> Plan<'a> {
                     && read.iter().all(|it| other.column(&it.name).is_some())
                 {
                     let plain = table.in_own_zones(element, other);
-                    let value = Value {
-                        hashed: format!("ifNull(toJSONString({plain}), '')"),
-                        shown: shown(&plain, ""),
-                        plain,
-                    };
+                    let hashed = format!("ifNull(toJSONString({plain}), '')");
+                    let value = Value { strict: hashed.clone(), hashed, shown: shown(&plain, ""), plain };
                     let values = Pair { left: value.clone(), right: value };
                     self.columns.push(Compared { name: element.clone(), way: Way::Exact, values });
                 }
@@ -232,7 +255,7 @@ impl<'a> Plan<'a> {
 }
 
 impl Compared {
-    fn of(tables: Pair<&Table>, columns: Pair<&Column>) -> Self {
+    fn of(tables: Pair<&Table>, columns: Pair<&Column>, options: &Options) -> Self {
         let ways = tables.zip(columns).map(|(table, column)| way(table, column));
         let types = columns.map(|it| it.result_type.as_ref().unwrap_or(&it.data_type));
         let is_number =
@@ -243,17 +266,35 @@ impl Compared {
         };
         let values = columns.zip(types).zip(types.zip(tables).swapped()).map(|((column, own), (other, other_table))| {
             let plain = column.compared(&identifier(&column.name));
+            let types = Types { own, other, other_zone: &other_table.zone, depth: 0, with_contents: false };
             let hashed = match way {
                 // A finite number is compared apart from the hash.
                 Way::Rounded(_) => {
                     let float = format!("toFloat64({plain})");
                     format!("toInt8(ifNull(if(isFinite({float}), 0, if(isNaN({float}), 2, sign({float}))), 3))")
                 }
-                _ => argument(&plain, Types { own, other, other_zone: &other_table.zone, depth: 0 }),
+                _ => argument(&plain, types),
             };
-            Value { shown: shown(&plain, own), hashed, plain }
+            let may_round = matches!(way, Way::Rounded(_)) && options.allows_rounding;
+            let result =
+                if may_round { hashed.clone() } else { argument(&plain, Types { with_contents: true, ..types }) };
+            let (name, data_type) = (identifier(&column.name), Type::parse(&column.data_type));
+            let contents = State::of(&data_type)
+                .and_then(|it| if may_round { it.unrounded_contents(&name) } else { it.contents(&name) });
+            let strict = match contents {
+                // Some functions reorder their state when they compute its result.
+                Some(contents) if !may_round && columns.left.data_type == columns.right.data_type => contents,
+                Some(contents) => format!("cityHash64({contents}, {result})"),
+                None => result,
+            };
+            Value { shown: shown(&plain, own), hashed, strict, plain }
         });
         Self { name: columns.left.name.clone(), way, values }
+    }
+
+    /// Whether two values of this column can differ only under the strict plan.
+    pub(in crate::diff) fn has_allowance(&self) -> bool {
+        self.values.both().iter().any(|it| it.strict != it.hashed)
     }
 }
 
@@ -289,16 +330,6 @@ fn way(table: &Table, column: &Column) -> Way {
         (name, Some((_, allowance))) if ADDING.contains(&name) => Way::Rounded(*allowance),
         _ => Way::Unsure,
     }
-}
-
-/// Whether two states of this column can have one result, and yet give different ones after further rows.
-pub(super) fn holds_more_than_its_result(column: &Column) -> bool {
-    let arguments = Type::parse(&column.data_type).arguments;
-    let function = arguments.iter().find(|it| it.parse::<u32>().is_err());
-    let is_plain = |name: &str| ["count", "sum", "min", "max", "groupbitmap"].contains(&name);
-    column.is_state()
-        && column.is_stored()
-        && function.is_none_or(|it| it.contains("Distinct") || !is_plain(&base_name(it)))
 }
 
 /// Gives the condition for a row of a SummingMergeTree that the next merge drops, because all its sums are 0. FINAL shows such a row
@@ -351,13 +382,13 @@ mod tests {
         for (engine, data_type, expected) in [
             ("MergeTree", "AggregateFunction(any, UInt8)", Way::Exact),
             ("SummingMergeTree", "UInt64", Way::Exact),
-            ("SummingMergeTree", "Nullable(Float32)", Way::Rounded(1e-3)),
+            ("SummingMergeTree", "Nullable(Float32)", Way::Rounded(1e-4)),
             ("SummingMergeTree", "String", Way::Unsure),
             ("SummingMergeTree((other))", "UInt64", Way::Unsure),
             ("AggregatingMergeTree", "UInt64", Way::Unsure),
             ("AggregatingMergeTree", "SimpleAggregateFunction(max, Float64)", Way::Exact),
             ("AggregatingMergeTree", "AggregateFunction(1, sumMap, Array(UInt8), Array(UInt64))", Way::Exact),
-            ("AggregatingMergeTree", "AggregateFunction(avgIf, Float64, UInt8)", Way::Rounded(1e-6)),
+            ("AggregatingMergeTree", "AggregateFunction(avgIf, Float64, UInt8)", Way::Rounded(1e-9)),
             ("AggregatingMergeTree", "AggregateFunction(quantiles(0.5), UInt8)", Way::Unsure),
         ] {
             let table = table(&[("id", "UInt8"), ("c", data_type)], engine, ["id", ""]);

@@ -1,7 +1,7 @@
 //! The queries with which one side hashes its rows. Each is a [`Select`], to which the side adds its servers and its settings.
 
 use super::pair::Pair;
-use super::plan::{Compared, Plan, Value, Way, emptied, holds_more_than_its_result};
+use super::plan::{Compared, Plan, Value, Way, emptied};
 use publication_protocol::sql::data_type::{Kind, Type};
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::{identifier, literal};
@@ -43,34 +43,35 @@ impl<'a> Queries<'a> {
     /// The first read gives the words of a `buckets::Total` for each bucket.
     pub(in crate::diff) fn buckets(self) -> Select {
         let expired = self.plan.expired(self.expired_at_seconds);
-        let sum = |value: &str| match &expired {
-            Some(expired) => format!("sumIf({value}, NOT ({expired}))"),
-            None => format!("sum({value})"),
+        let added = |function: &str, value: &str| match &expired {
+            Some(expired) => format!("{function}If({value}, NOT ({expired}))"),
+            None => format!("{function}({value})"),
         };
+        let sum = |value: &str| added("sum", value);
         let mut columns = vec![
             SERVER.to_owned(),
             "toUInt64(__our_bucket)".to_owned(),
             "count()".to_owned(),
             expired.as_ref().map_or("toUInt64(0)".to_owned(), |it| format!("countIf({it})")),
             sum("__our_row"),
-            self.floats().map_or("toFloat64(0)".to_owned(), |it| sum(&it)),
+            self.floats().map_or("toFloat64(0)".to_owned(), |it| added("sumKahan", &it)),
         ];
         let unsure = self.plan.columns.iter().filter(|it| it.way == Way::Unsure);
         columns.extend(unsure.map(|it| sum(&hash(["__our_row", &self.value(it).hashed]))));
         Select { columns, group_by: Some("__our_bucket"), ..self.selected() }
     }
 
-    /// Gives the words of the first read for all rows together. One more sum covers what that read leaves out: the bytes of
-    /// aggregate states, whose results do not show all that they hold, and the rows that expire after `now_seconds`.
+    /// Gives the words of the first read for all rows together. One more sum covers what only the strict plan compares: each
+    /// digit of a float, all that a state holds, and the rows that expire after `now_seconds`.
     pub(in crate::diff) fn total(self, now_seconds: u64) -> Select {
         let Select { mut columns, .. } = self.buckets();
         columns[1] = "toUInt64(0)".to_owned();
-        let states = self.plan.tables.left.columns.iter().filter(|it| holds_more_than_its_result(it));
-        let states = Vec::from_iter(states.map(|it| format!("toString({})", identifier(&it.name))));
-        let all = hash(states.iter().map(String::as_str).chain(["__our_row"]));
+        let strict = self.plan.columns.iter().filter(|it| it.has_allowance());
+        let strict = Vec::from_iter(strict.map(|it| self.value(it).strict.as_str()));
+        let all = hash(strict.iter().copied().chain(["__our_row"]));
         columns.push(match self.plan.expired(now_seconds) {
             Some(expired) => format!("sumIf({all}, NOT ({expired}))"),
-            None if states.is_empty() => "toUInt64(0)".to_owned(),
+            None if strict.is_empty() => "toUInt64(0)".to_owned(),
             None => format!("sum({all})"),
         });
         Select { columns, ..self.selected() }

@@ -1,5 +1,6 @@
 //! What a comparison needs to know of one table: how its engine merges rows, its keys, its columns and its TTLs.
 
+use super::states::State;
 use super::text::{changes_by_itself, elements, has_outer, reads, rewritten, split};
 use publication_protocol::sql::aliases;
 use publication_protocol::sql::data_type::{Kind, Type};
@@ -13,6 +14,24 @@ use serde::Deserialize;
 const QUEUES: [&str; 6] = ["Kafka", "RabbitMQ", "NATS", "S3Queue", "AzureQueue", "FileLog"];
 const OTHER_STORES: [&str; 8] =
     ["Log", "TinyLog", "StripeLog", "Memory", "Join", "Set", "EmbeddedRocksDB", "File"];
+
+/// The names of the engines that read another system begin with one of these.
+const OTHER_SYSTEMS: [&str; 14] = [
+    "MySQL",
+    "PostgreSQL",
+    "MongoDB",
+    "Redis",
+    "ODBC",
+    "JDBC",
+    "URL",
+    "S3",
+    "GCS",
+    "Azure",
+    "HDFS",
+    "Iceberg",
+    "DeltaLake",
+    "Hudi",
+];
 
 /// Where the rows of a table with some engine are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -121,11 +140,7 @@ impl Column {
 
     /// Gives what is compared of a value of this column. That is the result of an aggregate state, or the members of a bitmap.
     pub(in crate::diff) fn compared(&self, value: &str) -> String {
-        match Type::parse(&self.data_type).arguments.first().map(String::as_str) {
-            _ if !self.is_state() => value.to_owned(),
-            Some("groupBitmap") => format!("arraySort(bitmapToArray({value}))"),
-            _ => format!("finalizeAggregation({value})"),
-        }
+        State::of(&Type::parse(&self.data_type)).map_or_else(|| value.to_owned(), |it| it.result(value))
     }
 
     pub(super) fn is_stored(&self) -> bool {
@@ -155,6 +170,8 @@ pub(in crate::diff) struct Table {
     pub name: TableName,
     pub storage: Storage,
     pub is_replicated: bool,
+    /// It may show the rows of local tables, as a view does, and so only those of one shard.
+    pub may_read_local_tables: bool,
     pub merging: Merging,
     /// It is a plain MergeTree, whose rows no merge changes.
     pub is_plain: bool,
@@ -218,6 +235,8 @@ impl Table {
             name,
             storage: Storage::of(&listed.engine),
             is_replicated: listed.engine.ends_with("MergeTree") && family != listed.engine,
+            may_read_local_tables: Storage::of(&listed.engine) == Storage::Elsewhere
+                && !OTHER_SYSTEMS.iter().any(|it| listed.engine.starts_with(it)),
             merging,
             is_plain: family == "MergeTree",
             version_of_deletes: (family == "ReplacingMergeTree" && engine.own_arguments().len() == 2)

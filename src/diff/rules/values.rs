@@ -3,6 +3,7 @@
 //!
 //! A direct hash sees only a value's bytes. It serves only where both sides have one type.
 
+use super::states::State;
 use publication_protocol::sql::data_type::{Kind, Type};
 use publication_protocol::sql::lexer::unquoted;
 use publication_protocol::sql::quoting::literal;
@@ -29,6 +30,8 @@ pub(super) struct Types<'a> {
     pub other_zone: &'a str,
     /// It tells the parameters of nested lambdas apart.
     pub depth: usize,
+    /// An aggregate state counts with all that it holds, and not only with its result.
+    pub with_contents: bool,
 }
 
 impl<'a> Types<'a> {
@@ -113,6 +116,12 @@ fn common_form(value: &str, own: &Type, other: &Type, types: Types<'_>) -> Strin
         format!("concat({}, ':', toJSONString({value}))", type_of(value, own))
     } else if both(&|it| it.name == "JSON") {
         json(value, own, other)
+    } else if let Some(state) = State::of(own) {
+        let result = format!("toJSONString({})", state.result(value));
+        match state.contents(value).filter(|_| types.with_contents) {
+            Some(contents) => format!("cityHash64({contents}, {result})"),
+            None => result,
+        }
     } else {
         text(value, own, other)
     }
@@ -120,7 +129,6 @@ fn common_form(value: &str, own: &Type, other: &Type, types: Types<'_>) -> Strin
 
 fn text(value: &str, own: &Type, other: &Type) -> String {
     match own.name.as_str() {
-        "AggregateFunction" => format!("toJSONString(finalizeAggregation({value}))"),
         // A FixedString is padded with zeros, which its text lacks.
         "FixedString" if other.name == "String" => value.to_owned(),
         "String" if other.name == "FixedString" => {
