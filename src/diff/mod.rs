@@ -27,7 +27,7 @@ pub(crate) use rules::filter::Filter;
 pub(crate) use rules::pair::Pair;
 pub(crate) use rules::plan::Options;
 pub(crate) use rules::sql::SERVER;
-pub(crate) use rules::table::{Listed, Storage, inner_names};
+pub(crate) use rules::table::{Expiry, Listed, Storage, deleting, inner_names};
 pub(crate) use rules::text::{elements, has_outer, split};
 pub(crate) use site::{Reach, Site};
 

@@ -133,19 +133,6 @@ impl<'a> Readable<'a> {
         side.prepare(false).await?;
         Ok(Self(side))
     }
-
-    /// Counts the rows that it still shows although its TTL has expired them.
-    pub(crate) async fn expired_rows(&self) -> Result<u64> {
-        let tables = Pair { left: &self.0.table, right: &self.0.table };
-        let plan = Plan::of(tables, &Options::default(), 0).map_err(Refused)?;
-        let Some(expired) = plan.expired(now_seconds(&self.0)) else { return Ok(0) };
-        let count = Select {
-            with: format!("{expired} AS __our_expired"),
-            columns: vec!["countIf(__our_expired)".to_owned()],
-            ..Select::default()
-        };
-        Ok(row(&self.0, count, 1).await?[0])
-    }
 }
 
 async fn row(side: &Side<'_>, select: Select, width: usize) -> Result<Vec<u64>> {

@@ -102,6 +102,21 @@ impl End {
         Ok(self.own.ask(select).await?.into_values().flatten().collect())
     }
 
+    /// Runs a query that may take any time, with only these settings.
+    pub(super) async fn read<T: DeserializeOwned>(&self, select: &str, settings: &str) -> Result<Vec<T>> {
+        let mut body = Vec::new();
+        let keep = |bytes: &[u8]| {
+            body.extend_from_slice(bytes);
+            Ok(())
+        };
+        self.session()
+            .download(&format!("{select} SETTINGS {settings} FORMAT JSONEachRow"), &[], keep)
+            .await?;
+        let rows: serde_json::Result<Vec<T>> =
+            serde_json::Deserializer::from_slice(&body).into_iter().collect();
+        rows.map_err(|_| Unavailable(format!("the answer of {} cannot be read", self.server().address)))
+    }
+
     pub(super) async fn names(&self, select: &str) -> Result<BTreeSet<String>> {
         Ok(self.ask::<Named>(select).await?.into_iter().map(|it| it.name).collect())
     }
@@ -131,12 +146,8 @@ impl End {
     }
 
     pub(super) async fn columns(&self) -> Result<Vec<Column>> {
-        self.ask(&format!(
-            "{} AND database = {} ORDER BY table, position",
-            Column::SELECT,
-            literal(&self.database)
-        ))
-        .await
+        let (select, database) = (Column::SELECT, literal(&self.database));
+        self.ask(&format!("{select} WHERE database = {database} ORDER BY table, position")).await
     }
 
     /// Gives the marks of these tables, or of only one partition. Those of `open` tables may still get late blocks.

@@ -5,14 +5,18 @@
 //! and copies those that differ. In the end each working table becomes a candidate, which the command publishes.
 //!
 //! `rules/` decides. Of the files that ask servers, `end` is what `source` and `destination` share, `survey` refuses before anything
-//! changes, `table` copies and compares, `quiet` waits for the source's last rows, and `turn` keeps two runs apart.
+//! changes, with the help of `expiry`, `policies` and `settings`, `table` copies and compares,
+//! `quiet` waits for the source's last rows, and `turn` keeps two runs apart.
 
 mod destination;
 mod end;
+mod expiry;
+mod policies;
 mod progress;
 mod quiet;
 mod report;
 mod rules;
+mod settings;
 mod source;
 mod survey;
 mod table;
@@ -22,6 +26,7 @@ pub(crate) use destination::Destination;
 pub(crate) use progress::Progress;
 pub(crate) use report::{Ending, Report, State, TableReport};
 pub(crate) use rules::address::Host;
+pub(crate) use rules::risk::Risk;
 pub(crate) use rules::schema::Scope;
 pub(crate) use source::Origin;
 
@@ -56,8 +61,7 @@ pub(crate) async fn each<T, U, E>(
 pub(crate) struct Wish {
     pub origin: Origin,
     pub scope: Scope,
-    /// Nothing will be copied, so the survey takes the time to count the expired rows.
-    pub is_preview: bool,
+    pub accepted: Vec<Risk>,
     /// A message may quote rows.
     pub with_values: bool,
 }
@@ -80,7 +84,7 @@ pub(crate) struct Ready {
 pub(crate) struct Import<'a> {
     shared: Shared<'a>,
     scope: Scope,
-    is_preview: bool,
+    accepted: Vec<Risk>,
     /// It is the source's database as the survey found it.
     surveyed: Vec<Object>,
     creations: Vec<Creation>,
@@ -93,17 +97,10 @@ impl<'a> Import<'a> {
         destination: &'a Destination,
         progress: &'a Progress,
     ) -> Result<Self> {
-        let Wish { origin, scope, is_preview, with_values } = wish;
+        let Wish { origin, scope, accepted, with_values } = wish;
         let source = Source::connect(origin, &destination.end).await?;
         let shared = Shared { source, destination, progress, with_values, is_quiet: false };
-        Ok(Self {
-            shared,
-            scope,
-            is_preview,
-            surveyed: Vec::new(),
-            creations: Vec::new(),
-            tables: Vec::new(),
-        })
+        Ok(Self { shared, scope, accepted, surveyed: Vec::new(), creations: Vec::new(), tables: Vec::new() })
     }
 
     pub(crate) fn to_create(&self) -> Vec<String> {

@@ -6,10 +6,11 @@ use super::rules::drift::Drift;
 use super::rules::fit::{Column, differences, lookups};
 use super::rules::names;
 use super::rules::object::Object;
+use super::rules::risk::Risk;
 use super::rules::schema::{Creation, Schema};
 use super::rules::writers::{how_to_stop, inlets};
 use super::table::{Mode, Table};
-use super::{Import, Result, each, quiet};
+use super::{Import, Result, each, expiry, policies, quiet, settings};
 use crate::diff::Readable;
 use crate::loader::Error::Refused;
 use crate::presentation::text::size;
@@ -37,8 +38,17 @@ impl Import<'_> {
         let columns = [source.end.columns().await?, new.columns().await?];
         let schema = self.schema(&objects, &columns[0], &present).await?;
         let plan = schema.plan(&self.scope);
-        let defaults = plan.copied.iter().flat_map(|it| schema.other_defaults(&it.name, &columns[1]));
-        report.warnings.extend(self.confirmed(defaults).await?);
+        let is_moved =
+            |it: &&Object| self.scope.includes(it) || plan.by_hand.iter().any(|left| left.name == it.name);
+        let moved = Vec::from_iter(objects.iter().filter(is_moved));
+        report.errors.extend(schema.other_meanings(&moved, &settings::differences(&source.end, new).await?));
+        if !self.accepted.contains(&Risk::ChangedColumns) {
+            let defaults = plan.copied.iter().flat_map(|it| schema.other_defaults(&it.name, &columns[1]));
+            report.errors.extend(self.confirmed(defaults).await?);
+        }
+        if !self.accepted.contains(&Risk::ExposedRows) {
+            report.errors.extend(policies::missing(&source.end, new, &moved).await?);
+        }
         report.errors.extend(plan.refusals);
         report.errors.extend(self.confirmed(plan.redefined).await?);
         report.errors.extend(source.separate_copies(&old, &self.scope).await?);
@@ -49,8 +59,9 @@ impl Import<'_> {
         }
         for object in plan.copied {
             present.check_is_even(&new.database, &object.name)?;
-            let [own, other] =
-                columns.each_ref().map(|all| Vec::from_iter(all.iter().filter(|it| it.table == object.name)));
+            let [own, other] = columns
+                .each_ref()
+                .map(|all| Vec::from_iter(all.iter().filter(|it| it.table == object.name && it.is_stored())));
             let new_table = present.get(&object.name).map(|it| (it, &other[..]));
             match self
                 .misfit((&object, &own), new_table)
@@ -84,6 +95,7 @@ impl Import<'_> {
             inlets(&old.own, &source.end.database, &self.names()).into_iter().filter_map(how_to_stop);
         report.warnings.extend(writers.map(|it| format!("{it} when you stop the writers")));
         report.errors.extend(self.unreadable(&present).await?);
+        report.errors.extend(self.lost_history(&columns[0]).await?);
         report.errors.extend(self.occupied(published).await?);
         report.errors.extend(self.lack_of_room(&present, &plan.creations).await?);
         let left = present.own.iter().filter_map(|it| names::of_working(&it.name));
@@ -192,14 +204,10 @@ impl Import<'_> {
 
     /// Gives a refusal for each table whose rows the login may not all see, or whose new table is not one on all replicas.
     async fn unreadable(&mut self, present: &Objects) -> Result<Vec<String>> {
-        let (source, destination, is_preview) =
-            (&self.shared.source.end, self.shared.destination, self.is_preview);
+        let (source, destination) = (&self.shared.source.end, self.shared.destination);
         let checked = each(&mut self.tables, async |table| {
             let checked = async {
-                let readable = Readable::open(&source.site, &source.name(table.name())).await?;
-                if is_preview {
-                    table.report.expired_rows = readable.expired_rows().await?;
-                }
+                Readable::open(&source.site, &source.name(table.name())).await?;
                 if present.get(table.name()).is_some() {
                     table.target = Some(destination.target(table.name()).await.map_err(|error| match error {
                         Refused(why) if !table.is_live() => Refused(format!(
@@ -219,6 +227,27 @@ impl Import<'_> {
         let refusals = BTreeMap::from_iter(checked.await?.into_iter().flatten());
         self.tables.retain(|it| !refusals.contains_key(it.name()));
         Ok(refusals.into_values().collect())
+    }
+
+    /// Counts each table's expired rows, and gives a refusal for what only the new table would delete.
+    async fn lost_history(&mut self, columns: &[Column]) -> Result<Vec<String>> {
+        let source = &self.shared.source.end;
+        let refusals = each(&mut self.tables, async |table| {
+            let own = Vec::from_iter(columns.iter().filter(|it| it.table == *table.name()));
+            match expiry::expired(source, &table.source, &own).await {
+                Err(Refused(why)) => Ok(vec![format!(
+                    "cannot tell whether the TTLs of {} were materialized: {why}\nIf they were not, the new table deletes rows or values \
+                     that the source keeps. Remove that cause, or pass --accept LostHistory",
+                    table.name()
+                )]),
+                expired => expired.map(|expired| {
+                    table.report.expired_rows = expired.rows;
+                    expired.refusals
+                }),
+            }
+        });
+        let refusals = refusals.await?.concat();
+        Ok(if self.accepted.contains(&Risk::LostHistory) { Vec::new() } else { refusals })
     }
 
     /// Compares the new tables that have rows. One that differs is refused, unless the user lets it be replaced.

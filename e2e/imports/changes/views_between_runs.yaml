@@ -24,7 +24,8 @@ steps:
     refuses: [[adds, source lacks, --skip], [fees, defined otherwise, --skip], [report, defined otherwise, --skip], [taxed, defined otherwise]]
     never: [stays]
   - run: import $db --dry-run --skip adds --skip fees --skip report --skip taxed
-    says: [totals.unit has another default]
+    refuses: [[totals.unit has another default]]
+  - remedy: ALTER TABLE
   - new: |
       DROP VIEW adds $on SYNC;
       DROP VIEW fees $on SYNC;
@@ -33,4 +34,4 @@ steps:
   - run: import $db --finish --yes
   - old: INSERT INTO events VALUES (2, 50)
   - new: INSERT INTO events VALUES (2, 50)
-  - same: ["SELECT id, cents FROM totals", SELECT * FROM report, SELECT * FROM taxed]
+  - same: [SELECT * FROM totals, SELECT * FROM report, SELECT * FROM taxed]

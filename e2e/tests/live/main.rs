@@ -21,6 +21,7 @@ mod newest_partitions;
 mod newest_profiles;
 mod newest_publications;
 mod newest_rebuilds;
+mod newest_settings;
 mod preflight;
 mod publish;
 mod quoting;

@@ -16,4 +16,4 @@ pub(crate) mod sharding_key;
 pub mod values;
 pub mod varying;
 pub mod walk;
-pub(crate) mod zone;
+pub mod zone;

@@ -44,19 +44,18 @@ impl Value {
     }
 }
 
-/// The columns that expressions may read.
+/// The columns that expressions may read, with their types.
 #[derive(Debug)]
-pub(crate) struct Zones(BTreeMap<String, Value>);
+pub struct Zones(BTreeMap<String, String>);
 
 impl Zones {
     /// Takes the name and the type of each column.
-    pub(crate) fn of<'a>(columns: impl IntoIterator<Item = (&'a str, &'a str)>) -> Self {
-        Self(
-            columns
-                .into_iter()
-                .map(|(name, data_type)| (name.to_owned(), Value::of_type(data_type)))
-                .collect(),
-        )
+    pub fn of<'a>(columns: impl IntoIterator<Item = (&'a str, &'a str)>) -> Self {
+        Self(columns.into_iter().map(|(name, data_type)| (name.to_owned(), data_type.to_owned())).collect())
+    }
+
+    pub(crate) fn type_of(&self, column: &str) -> Option<&str> {
+        self.0.get(column).map(String::as_str)
     }
 
     pub(crate) fn decide(&self, expression: &str) -> bool {
@@ -107,7 +106,9 @@ impl Zones {
                     values.push(self.call(&function, arguments)?);
                     tokens = after;
                 }
-                (Token::Word(name) | Token::Quoted(name), _) => values.extend(self.0.get(name)),
+                (Token::Word(name) | Token::Quoted(name), _) => {
+                    values.extend(self.type_of(name).map(Value::of_type))
+                }
                 (Token::Text(_), _) => values.push(Value::Local),
                 _ => {}
             }

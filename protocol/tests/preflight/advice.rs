@@ -12,6 +12,7 @@ use publication_protocol::admission::preflight::{
 };
 use publication_protocol::observation::generation::TableFact;
 use publication_protocol::observation::members::MembersAnswer;
+use publication_protocol::types::canonical::Canonical;
 use publication_protocol::types::finding::{Finding, Severity};
 use publication_protocol::types::identity::RowExpectation;
 
@@ -63,31 +64,38 @@ fn the_first_hidden_definition_is_named_and_the_others_are_counted() {
     }
 }
 
+/// Gives the member a time zone, and a candidate with this sorting key.
+fn in_zone(facts: &mut MemberFacts, zone: &str, key: &str) {
+    let stored = |database: &str, name: &str, key: &str| {
+        let text =
+            format!("CREATE TABLE {database}.{name} (`at` DateTime) ENGINE = MergeTree ORDER BY {key}");
+        define("MergeTree", database, name, &text)
+    };
+    facts.definitions = vec![
+        define(SERVER_SETTING, "", TIME_ZONE, zone),
+        stored("other", CANDIDATE, "at"),
+        stored("db", TARGET, "at"),
+        stored("db", CANDIDATE, key),
+    ];
+}
+
 // proves: B-4
 #[test]
-fn servers_in_two_zones_get_a_warning_if_the_candidate_depends_on_the_zone() {
-    let found = |zones: [&str; 2], key: &str| {
-        let stored = |database: &str, name: &str, key: &str| {
-            let text =
-                format!("CREATE TABLE {database}.{name} (`at` DateTime) ENGINE = MergeTree ORDER BY {key}");
-            define("MergeTree", database, name, &text)
-        };
-        judged(true, &[], |answer| {
-            for (facts, zone) in answer.members.iter_mut().zip(zones) {
-                facts.definitions = vec![
-                    define(SERVER_SETTING, "", TIME_ZONE, zone),
-                    stored("other", CANDIDATE, "at"),
-                    stored("db", TARGET, "at"),
-                    stored("db", CANDIDATE, key),
-                ];
-            }
-        })
+fn replicas_in_two_zones_block_a_new_table_that_depends_on_the_zone() {
+    let found = |terms: &Terms, zones: [&str; 2], key: &str| {
+        let mut answer = unobstructed(2, true);
+        answer.members.iter_mut().zip(zones).for_each(|(facts, zone)| in_zone(facts, zone, key));
+        let subject = Subject::seen(&names(), false, &admissible(2)).expect("one inventory");
+        subject.under(RowExpectation::Exact(10), terms).judge(&names(), &Accepted::default(), &answer)
     };
-    let warning = one(found(["UTC", "Asia/Tokyo"], "toDate(at)"));
-    assert_eq!(warning.severity, Severity::Warn);
-    says(&warning, &["candidate: its ORDER BY depends on timezone", "Asia/Tokyo", SECOND]);
-    assert_eq!(found(["UTC", "Asia/Tokyo"], "at"), []);
-    assert_eq!(found(["Asia/Tokyo", "Asia/Tokyo"], "toDate(at)"), []);
+    let (usual, mut rollback) = (Terms::default(), Terms::default());
+    let refusal = one(found(&usual, ["UTC", "Asia/Tokyo"], "toDate(at)"));
+    assert_eq!(refusal.severity, Severity::Block);
+    says(&refusal, &["candidate: its ORDER BY depends on timezone", "Asia/Tokyo", SECOND]);
+    assert_eq!(found(&usual, ["UTC", "Asia/Tokyo"], "at"), []);
+    assert_eq!(found(&usual, ["Asia/Tokyo", "Asia/Tokyo"], "toDate(at)"), []);
+    rollback.retention.restores = Some(Canonical::new("earlier").digest());
+    assert_eq!(one(found(&rollback, ["UTC", "Asia/Tokyo"], "toDate(at)")).severity, Severity::Warn);
 }
 
 // proves: P-6

@@ -14,7 +14,7 @@ use super::publish::{Connection, Place};
 use super::submit::{self, Kube, duration};
 use super::target::{qualified, reference};
 use crate::api::ClusterRef;
-use crate::import::{Destination, Ending, Host, Import, Origin, Progress, Report, Scope, Wish};
+use crate::import::{Destination, Ending, Host, Import, Origin, Progress, Report, Risk, Scope, Wish};
 use crate::loader::Session;
 use publications::Publications;
 use std::collections::BTreeSet;
@@ -47,6 +47,9 @@ pub(super) struct Args {
     /// Replace this table although it has other rows, and retain the old one. Can be repeated.
     #[arg(long, value_name = "TABLE", conflicts_with = "cancel", help_heading = TABLES)]
     replace: Vec<String>,
+    /// A risk for which the import would otherwise be refused. Repeat it, or separate risks with commas.
+    #[arg(long, value_name = "RISK", value_enum, value_delimiter = ',', conflicts_with = "cancel", help_heading = TABLES)]
+    accept: Vec<Risk>,
     /// Keep a replaced table for a rollback this long.
     #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "7d", help_heading = TABLES)]
     retain: Duration,
@@ -138,7 +141,7 @@ impl Args {
         };
         // A scheduler keeps standard error in its log, where no row value belongs.
         let with_values = can_ask && std::io::stderr().is_terminal() && std::io::stdout().is_terminal();
-        Ok(Some(Wish { origin, scope, is_preview: self.dry_run, with_values }))
+        Ok(Some(Wish { origin, scope, accepted: self.accept.clone(), with_values }))
     }
 }
 

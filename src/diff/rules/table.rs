@@ -10,15 +10,19 @@ use publication_protocol::sql::quoting::{identifier, literal};
 use serde::Deserialize;
 
 /// A SELECT takes the messages out of a table with one of these engines.
-const QUEUES: [&str; 6] = ["Kafka", "RabbitMQ", "NATS", "S3Queue", "AzureQueue", "FileLog"];
-const OTHER_STORES: [&str; 8] =
-    ["Log", "TinyLog", "StripeLog", "Memory", "Join", "Set", "EmbeddedRocksDB", "File"];
+const QUEUES: [&str; 7] = ["Kafka", "RabbitMQ", "NATS", "Pulsar", "S3Queue", "AzureQueue", "FileLog"];
+/// These engines keep no rows on their server. Any other one may, also if it is newer than this list.
+const WITHOUT_ROWS: &str = "View MaterializedView LiveView Dictionary Null Merge Buffer Alias Loop Distributed Remote RemoteSecure \
+    Proxy StorageProxy GenerateRandom FuzzJSON FuzzQuery Obfuscate Executable ExecutablePool URL S3 GCS OSS COSN HDFS Hive Azure \
+    AzureBlobStorage Iceberg IcebergS3 IcebergAzure IcebergHDFS DeltaLake DeltaLakeS3 DeltaLakeAzure Hudi Paimon PaimonS3 PaimonAzure \
+    PaimonHDFS MySQL PostgreSQL MaterializedPostgreSQL ExternalDistributed MongoDB Redis ODBC JDBC MSSQL Oracle BigQuery Elasticsearch \
+    YTsaurus ArrowFlight";
 
 /// Where the rows of a table with some engine are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Storage {
     MergeTree,
-    /// Each server stores rows, with another engine than a MergeTree.
+    /// Each server stores rows, or may, with another engine than a MergeTree.
     OtherEngine,
     /// All servers read the same rows from Keeper.
     Keeper,
@@ -31,10 +35,12 @@ impl Storage {
     pub(crate) fn of(engine: &str) -> Self {
         match engine {
             _ if engine.ends_with("MergeTree") => Self::MergeTree,
-            _ if OTHER_STORES.contains(&engine) => Self::OtherEngine,
             _ if QUEUES.contains(&engine) => Self::Queue,
             "KeeperMap" => Self::Keeper,
-            _ => Self::Elsewhere,
+            _ if engine.starts_with("System") || WITHOUT_ROWS.split(' ').any(|it| it == engine) => {
+                Self::Elsewhere
+            }
+            _ => Self::OtherEngine,
         }
     }
 
@@ -144,7 +150,7 @@ impl Column {
 
 /// A TTL that deletes rows.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Expiry {
+pub(crate) struct Expiry {
     pub at: String,
     pub condition: Option<String>,
 }
@@ -283,7 +289,8 @@ impl Table {
     }
 }
 
-fn deleting(ttl: &str) -> Vec<Expiry> {
+/// Gives the rules of a TTL that delete.
+pub(crate) fn deleting(ttl: &str) -> Vec<Expiry> {
     let rules = split(ttl, |word| word == ",").into_iter();
     let rules = rules.filter(|rule| !rule.is_empty() && !has_outer(rule, &["TO", "RECOMPRESS"]));
     let parsed = rules.map(|rule| {

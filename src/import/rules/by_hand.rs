@@ -35,7 +35,7 @@ impl Schema<'_> {
         let (name, on_cluster) = (&object.name, &self.on_cluster);
         let qualified = |name: &str| format!("{}.{}", identifier(self.database), identifier(name));
         let source = self.address.table(self.old_database, name, &literal(self.user));
-        let columns = self.columns.iter().filter(|it| it.table == *name);
+        let columns = self.columns.iter().filter(|it| it.table == *name && it.is_stored());
         let columns = Vec::from_iter(columns.map(|it| identifier(&it.name))).join(", ");
         let of_file = if object.engine == "File" { ", engine_file_empty_if_not_exists = 1" } else { "" };
         let insert = |into: &str| {
@@ -71,6 +71,11 @@ impl Schema<'_> {
         let mut statements = Vec::from_iter(present.is_none().then(|| self.statement(object)));
         if object.engine == "Set" {
             return by_hand("no query can read a Set, so fill it as you did before", statements);
+        }
+        if object.engine == "TimeSeries" {
+            let reason = "its rows are not copied. Read them with timeSeriesData, timeSeriesTags and timeSeriesMetrics on the source, \
+                and insert them into the same functions here";
+            return by_hand(reason, statements);
         }
         let views =
             BTreeSet::from_iter(namesake.into_iter().chain(present).flat_map(|it| &it.all_readers).map(

@@ -3,7 +3,7 @@
 use super::fit::Column;
 use super::object::Object;
 use super::schema::{Schema, Scope};
-use publication_protocol::sql::quoting::identifier;
+use publication_protocol::sql::quoting::{identifier, literal};
 
 /// Two statements whose texts differ. Versions of ClickHouse print brackets differently, so the new server must print both to compare them.
 #[derive(Debug)]
@@ -44,14 +44,25 @@ impl Schema<'_> {
         self.present.iter().filter(is_new).filter(|it| scope.includes(it)).filter_map(refusal).collect()
     }
 
-    /// Gives a warning for each column that the source fills otherwise. `new` are the columns of the new database.
+    /// Gives a refusal for each column that the source fills otherwise. `new` are the columns of the new database.
     pub(in crate::import) fn other_defaults(&self, table: &str, new: &[Column]) -> Vec<Drift> {
-        let select = |column: &Column| format!("SELECT {}", column.default_expression);
+        let select = |Column { default_kind, default_expression, .. }: &Column| {
+            format!("SELECT {}, {default_expression}", literal(default_kind))
+        };
         let drift = |own: &Column| {
-            let name = &own.name;
+            let (name, database) = (&own.name, self.database);
             let namesake = new.iter().find(|it| it.table == table && it.name == *name)?;
+            let clause = match own.default_kind.as_str() {
+                "" => format!("REMOVE {}", namesake.default_kind),
+                kind => format!("{kind} {}", self.moved(&own.default_expression)),
+            };
             let message = format!(
-                "{table}.{name} has another default than on the source, which counts for later inserts. MODIFY COLUMN changes it"
+                "{table}.{name} has another default than on the source, so later rows would get other values. Give it the source's with \
+                 this statement, or pass --accept ChangedColumns:\n  ALTER TABLE {}.{}{} MODIFY COLUMN {} {clause}",
+                identifier(database),
+                identifier(table),
+                self.on_cluster,
+                identifier(name)
             );
             self.drift(&select(own), select(namesake), message)
         };

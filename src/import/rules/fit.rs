@@ -1,7 +1,8 @@
 //! Decides whether a table of the new cluster can take the rows of a source table as they are.
 
 use super::object::Object;
-use crate::diff::{elements, has_outer, split};
+use super::ttl::Ttl;
+use crate::diff::elements;
 use publication_protocol::sql::data_type::Type;
 use publication_protocol::sql::quoting::identifier;
 use publication_protocol::sql::shape::Shape;
@@ -14,12 +15,18 @@ pub(in crate::import) struct Column {
     pub table: String,
     pub name: String,
     pub data_type: String,
+    pub default_kind: String,
     pub default_expression: String,
 }
 
 impl Column {
-    /// Only the columns that have values in the parts are listed.
-    pub(in crate::import) const SELECT: &str = "SELECT table, name, type AS data_type, default_expression FROM system.columns WHERE default_kind NOT IN ('ALIAS', 'EPHEMERAL')";
+    pub(in crate::import) const SELECT: &str =
+        "SELECT table, name, type AS data_type, default_kind, default_expression FROM system.columns";
+
+    /// Whether it has values in the parts.
+    pub(in crate::import) fn is_stored(&self) -> bool {
+        !["ALIAS", "EPHEMERAL"].contains(&self.default_kind.as_str())
+    }
 
     /// Some servers print the version of an aggregate state, and others leave it out.
     fn declaration(&self) -> String {
@@ -83,14 +90,11 @@ fn lines(table: &Object, columns: &[&Column]) -> Vec<String> {
         let key = elements(key);
         lines.extend((!key.is_empty()).then(|| format!("{clause} ({})", key.join(", "))));
     }
-    let Some(shape) = Shape::parse(&table.create_table_query) else {
-        // A clause is unknown, so the TTLs cannot be found.
-        return [lines, vec![table.create_table_query.clone()]].concat();
-    };
-    let rules = shape.ttls().flat_map(|it| split(it, |word| word == ","));
-    lines.extend(
-        rules.filter(|it| !has_outer(it, &["TO", "RECOMPRESS"])).map(|it| format!("TTL {}", it.trim())),
-    );
+    if Shape::parse(&table.create_table_query).is_none() {
+        // An unknown clause may decide it too.
+        lines.push(table.create_table_query.clone());
+    }
+    lines.extend(Ttl::all(table).iter().map(Ttl::to_string));
     lines
 }
 
@@ -107,6 +111,7 @@ mod tests {
             table: "t".into(),
             name: name.into(),
             data_type: data_type.into(),
+            default_kind: String::new(),
             default_expression: String::new(),
         };
         let old = table("ReplacingMergeTree(d) ORDER BY d TTL d + 9 TO VOLUME 'cold', d + 60");

@@ -65,7 +65,7 @@ impl Deref for Object {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::import) enum Kind {
     MergeTree,
-    /// It stores rows that are not copied.
+    /// It stores rows, or may, and they are not copied.
     Stored,
     /// It is created empty, and does nothing by itself.
     Passive,
@@ -133,12 +133,14 @@ impl Object {
     /// Gives the tokens of its definition, and after them those of a dictionary's query.
     fn tokens(&self) -> Vec<Token> {
         let of = |text: &str| Vec::from_iter(spanned(text).into_iter().map(|(token, _)| token));
-        let own = of(&self.create_table_query);
-        let query = own.windows(2).find_map(|pair| match pair {
-            [Token::Word(word), Token::Text(query)] if word == "QUERY" => Some(of(query)),
+        [of(&self.create_table_query), of(&self.dictionary_query().unwrap_or_default())].concat()
+    }
+
+    pub(in crate::import) fn dictionary_query(&self) -> Option<String> {
+        spanned(&self.create_table_query).windows(2).find_map(|pair| match pair {
+            [(Token::Word(word), _), (Token::Text(query), _)] if word == "QUERY" => Some(query.clone()),
             _ => None,
-        });
-        [own, query.unwrap_or_default()].concat()
+        })
     }
 
     /// Whether both are one object with one definition. A setting, such as the one that stops inserts, is no difference.
@@ -224,6 +226,13 @@ pub(super) mod tests {
             ..Listed::default()
         };
         Object { listed, ..Object::default() }
+    }
+
+    #[test]
+    fn an_unknown_engine_may_store_rows() {
+        let kind = |engine| object("t", engine, "").kind(&[], &BTreeSet::new());
+        assert_eq!(["TimeSeries", "IcebergLocal", "OfTheFuture"].map(kind), [Kind::Stored; 3]);
+        assert!(matches!(kind("IcebergS3"), Kind::Active(_)));
     }
 
     #[test]

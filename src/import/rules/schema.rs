@@ -141,12 +141,12 @@ impl Schema<'_> {
                 (Kind::Stored, _) => {
                     plan.by_hand.extend(self.carried_over(object).filter(|_| !is_whole));
                     let what = if object.is_materialized_view() {
-                        "is a view without TO"
+                        "is a view without TO".to_owned()
                     } else {
-                        "is no MergeTree table"
+                        format!("has the engine {}, which is no MergeTree", object.engine)
                     };
                     plan.refusals.push(format!(
-                        "{name} stores rows but {what}, so it cannot be published. Pass --skip {name}. If it has no rows on the new cluster, \
+                        "{name} {what}, so its rows cannot be published. Pass --skip {name}. If it has no rows on the new cluster, \
                          carry it over with the statements that are printed"
                     ));
                 }

@@ -78,10 +78,14 @@ async fn zones_of_replicas(s: &mut Stage) -> Result<()> {
     s.merge_tree("orders__pub_1", COLUMNS, "", BY_DAY).await?;
     s.insert_minutes(0, "orders__pub_1").await?;
     s.env.publish(&publication).await?;
-    let ended =
-        |object: &serde_json::Value| (object["status"]["outcome"] == "Succeeded").then(|| object.to_string());
-    let object = s.wait(&publication.name, "Succeeded", ended).await?;
-    expect(&object, &object.contains(REFUSED[0]), &true)
+    let has = |outcome: &'static str| {
+        move |object: &serde_json::Value| (object["status"]["outcome"] == outcome).then(|| object.to_string())
+    };
+    let object = s.wait(&publication.name, "Blocked", has("Blocked")).await?;
+    expect(&object, &object.contains(REFUSED[0]), &true)?;
+    s.restart_server_with(1, "<timezone>UTC</timezone>").await?;
+    s.wait(&publication.name, "Succeeded", has("Succeeded")).await?;
+    s.evening_has("orders", "360").await
 }
 
 // proves: B-4, Y-1, Y-21

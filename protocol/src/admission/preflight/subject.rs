@@ -37,6 +37,8 @@ pub struct Subject {
     retains: bool,
     /// Y-9: the publication is the switch of a rebuild.
     is_rebuild: bool,
+    /// The candidate is a retained table, which was live before.
+    is_rollback: bool,
     /// The target on each member; none = it is not one table on every member.
     target: Option<Vec<GenerationIdentity>>,
     /// The same of the candidate.
@@ -75,6 +77,7 @@ impl Subject {
             partial: admitted.partial.is_some(),
             retains: admitted.retention.seconds.is_some(),
             is_rebuild: false,
+            is_rollback: false,
             target: tables().map(|tables| tables.predecessor.clone()).collect(),
             candidate: Some(tables().map(|tables| tables.desired.clone()).collect()),
             empty_shards: admitted.empty_shards.clone(),
@@ -107,6 +110,7 @@ impl Subject {
             partial: names.is_partial(),
             retains: false,
             is_rebuild: false,
+            is_rollback: false,
             target,
             candidate,
             empty_shards,
@@ -119,6 +123,7 @@ impl Subject {
         self.partial = terms.partitions.apply();
         self.retains = !self.partial && terms.retention.seconds.is_some();
         self.is_rebuild = terms.rebuild.is_some();
+        self.is_rollback = terms.retention.restores.is_some();
         if allows_empty_shards(rows, terms) || self.partial {
             self.empty_shards.clear();
         }
@@ -196,7 +201,10 @@ impl Subject {
         let emptied = |shard: &u32| groups::emptied(names, *shard, &self.inventory, &holders);
         findings.extend(self.empty_shards.iter().filter_map(emptied));
         findings.extend(versions::findings(&members, &accepted.untested_versions));
-        findings.extend(server_settings::findings(names, &holders));
+        // The survey of a rebuild has compared these settings, and a rollback only brings back what was there.
+        let is_new_table = !self.is_rebuild && !self.is_rollback;
+        let replicas = self.inventory.groups(self.candidate.iter().flatten().filter(|_| is_new_table));
+        findings.extend(server_settings::findings(names, &holders, &replicas));
         findings.sort_by_key(|finding| Reverse(finding.severity));
         findings
     }

@@ -1,0 +1,66 @@
+//! Finds the row policies of the source that the new cluster lacks. An import moves none.
+
+use super::Result;
+use super::end::End;
+use super::rules::object::Object;
+use crate::loader::Error::Refused;
+use publication_protocol::sql::quoting::literal;
+use serde::Deserialize;
+use std::collections::{BTreeMap, BTreeSet};
+
+#[derive(Deserialize, PartialEq, Eq, PartialOrd, Ord)]
+struct Policy {
+    name: String,
+    /// It is empty for a policy on the whole database.
+    table: String,
+}
+
+impl Policy {
+    fn covers(&self, table: &str) -> bool {
+        self.table.is_empty() || self.table == table
+    }
+}
+
+/// Gives a refusal for each policy on these objects that has no namesake on some new server.
+pub(super) async fn missing(source: &End, new: &End, objects: &[&Object]) -> Result<Vec<String>> {
+    let cannot_tell = |side: &str, why: String| {
+        Ok(vec![format!(
+            "cannot tell whether the new cluster has the source's row policies, because those of {side} cannot be read: {why}\n\
+             Grant your login there SHOW ROW POLICIES ON *.* and SELECT ON system.row_policies, or pass --accept ExposedRows"
+        )])
+    };
+    let mut old = match policies(source).await {
+        Err(Refused(why)) => return cannot_tell("the source", why),
+        old => BTreeSet::from_iter(old?.into_values().flatten()),
+    };
+    old.retain(|policy| objects.iter().any(|it| policy.covers(&it.name)));
+    if old.is_empty() {
+        return Ok(Vec::new());
+    }
+    let servers = match policies(new).await {
+        Err(Refused(why)) => return cannot_tell("the new cluster", why),
+        servers => servers?,
+    };
+    let refusal = |policy: &Policy| {
+        let is_namesake = |it: &Policy| it.name == policy.name && it.covers(&policy.table);
+        let (server, _) = servers.iter().find(|(_, own)| !own.iter().any(is_namesake))?;
+        Some(format!(
+            "the source has the row policy {} on {}.{}, and {} lacks it, so its users could read the rows that it hides. Create it on \
+             every new server, as SHOW CREATE ROW POLICY prints it. Or pass --accept ExposedRows, and create it before anyone gets access",
+            policy.name,
+            source.database,
+            if policy.table.is_empty() { "*" } else { &policy.table },
+            new.address_of(*server)
+        ))
+    };
+    Ok(old.iter().filter_map(refusal).collect())
+}
+
+async fn policies(end: &End) -> Result<BTreeMap<u64, Vec<Policy>>> {
+    let database = literal(&end.database);
+    end.all
+        .ask(&format!(
+            "SELECT short_name AS name, table FROM system.row_policies WHERE database = {database}"
+        ))
+        .await
+}
