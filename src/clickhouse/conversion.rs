@@ -13,6 +13,8 @@ pub(crate) struct Conversion {
     pub changes: Vec<String>,
     /// The new type has fewer decimal places.
     pub rounds: bool,
+    /// Further conditions, each true for a value that would only come close: a time without its fraction, or the nearest `Float32`.
+    pub inexact: Vec<String>,
 }
 
 impl Conversion {
@@ -32,9 +34,9 @@ impl Conversion {
                 let item = format!("_item{}", value.len());
                 let items = Self::of(&item, &from.item(), &to.item());
                 let list = format!("CAST({value}, {})", literal(&format!("Array({})", from.item())));
-                all.changes.extend(
-                    items.changes.iter().map(|changes| format!("arrayExists({item} -> {changes}, {list})")),
-                );
+                let for_any = |condition: &String| format!("arrayExists({item} -> {condition}, {list})");
+                all.changes.extend(items.changes.iter().map(for_any));
+                all.inexact.extend(items.inexact.iter().map(for_any));
                 all.rounds = items.rounds;
             }
             (Kind::Tuple, Kind::Tuple) => {
@@ -45,9 +47,10 @@ impl Conversion {
                     let element = match if by_name { new.iter().find(|it| it.0 == name) } else { new.get(at) }
                     {
                         Some((_, to)) => Self::of(&format!("tupleElement({value}, {})", at + 1), from, to),
-                        None => Self { changes: vec!["materialize(1)".to_owned()], rounds: false },
+                        None => Self { changes: vec!["materialize(1)".to_owned()], ..Self::default() },
                     };
                     all.changes.extend(element.changes);
+                    all.inexact.extend(element.inexact);
                     all.rounds |= element.rounds;
                 }
             }
@@ -61,6 +64,8 @@ impl Conversion {
                 all.changes.extend(
                     changes(&value, &from, &to).iter().map(|changes| format!("ifNull({changes}, 0)")),
                 );
+                all.inexact
+                    .extend(inexact(&value, &from, &to).map(|inexact| format!("ifNull({inexact}, 0)")));
                 all.rounds = rounds(&from, &to);
             }
         }
@@ -95,11 +100,18 @@ fn changes_of_paths(value: &str, from: &Type, to: &Type) -> Vec<String> {
     changes
 }
 
+fn may_be_null(from: &Type, to: &Type) -> bool {
+    (from.nullable || to.nullable) && !matches!(to.kind(), Kind::List | Kind::Tuple | Kind::Text)
+}
+
+fn converted(old: &str, from: &Type, to: &Type) -> String {
+    let new = if may_be_null(from, to) { format!("Nullable({})", to.text) } else { to.text.clone() };
+    format!("CAST({old}, {})", literal(&new))
+}
+
 fn changes(old: &str, from: &Type, to: &Type) -> Vec<String> {
     use Kind::{Date, DateTime, Decimal, Enum, Float, IPv4, Integer, List, Text, Tuple};
-    let may_be_null = (from.nullable || to.nullable) && !matches!(to.kind(), List | Tuple | Text);
-    let new = if may_be_null { format!("Nullable({})", to.text) } else { to.text.clone() };
-    let new = format!("CAST({old}, {})", literal(&new));
+    let (may_be_null, new) = (may_be_null(from, to), converted(old, from, to));
     let text = format!("toString({old})");
     let changed = match (from.kind(), to.kind()) {
         (Integer, Integer | Float) => Some(format!("{old} != {new}")),
@@ -141,6 +153,53 @@ fn changes(old: &str, from: &Type, to: &Type) -> Vec<String> {
     };
     let blanked = (may_be_null && from.kind() == Text).then(|| format!("isNull({new}) AND isNotNull({old})"));
     changed.into_iter().chain(blanked).chain(loses_digits(old, from, to)).collect()
+}
+
+/// The condition for a value that is not the same number or time afterwards. A float counts with its printed digits. Only
+/// `Float64` may take the nearest value of a fraction, because no type has more digits.
+fn inexact(old: &str, from: &Type, to: &Type) -> Option<String> {
+    use Kind::{Date, DateTime, Decimal, Enum, Float, IPv4, Integer, Text};
+    let new = converted(old, from, to);
+    let (was, is) = (digits(old, from), digits(&new, to));
+    Some(match (from.kind(), to.kind()) {
+        _ if to.extends(from) => return None,
+        // These are compared exactly already.
+        (Integer, Integer | Float) | (Date, Date | DateTime) => return None,
+        (Float, Integer) => format!("{old} != {new}"),
+        (Float, Float) => format!("toFloat64({new}) != {old} AND toString({new}) != toString({old})"),
+        (Text, Date | DateTime) => format!(
+            "match(toString({old}), '(:[0-9]{{2}}|^-?[0-9]{{5,}})[.][0-9]{{{}}}0*[1-9]')",
+            to.scale()?
+        ),
+        (DateTime, Date) => format!("{was} != trunc({was})"),
+        (Decimal | Text | DateTime, Float) if to.name == "Float64" => format!(
+            "abs({new}) >= {} AND toInt256({was}) != accurateCastOrNull({new}, 'Int256')",
+            1_u64 << f64::MANTISSA_DIGITS
+        ),
+        (Decimal | Text | DateTime, Float) => {
+            format!("{was} != {is} AND toFloat64({old}) != toFloat64({new})")
+        }
+        (
+            Integer | Float | Decimal | Date | DateTime | Text | Enum | IPv4,
+            Integer | Float | Decimal | Date | DateTime,
+        ) => format!("{was} != {is}"),
+        _ if from.name == "Time64" && to.name.starts_with("Time") => {
+            format!("{} != {old}", converted(&new, to, from))
+        }
+        _ => return None,
+    })
+}
+
+/// The number that a value stands for, such as the seconds of a time. It is NULL beyond 38 digits, and for other text.
+fn digits(value: &str, of: &Type) -> String {
+    let number = match of.kind() {
+        Kind::DateTime if of.name == "DateTime64" => format!("toDecimal128({value}, 9)"),
+        Kind::Date | Kind::DateTime | Kind::Enum => format!("toInt64({value})"),
+        Kind::IPv4 => format!("toUInt32({value})"),
+        _ if of.name == "Bool" => format!("toInt8({value})"),
+        _ => value.to_owned(),
+    };
+    format!("toDecimal256OrNull(toString({number}), 38)")
 }
 
 /// The condition for a number with more decimal places than its column. A float counts with its printed digits.

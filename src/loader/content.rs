@@ -110,7 +110,7 @@ impl Content {
 }
 
 /// The condition for the listed partitions, or for all if there are none.
-fn among(column: &str, listed: &BTreeSet<&str>) -> String {
+pub(super) fn among(column: &str, listed: &BTreeSet<&str>) -> String {
     let ids = listed.iter().map(|id| literal(id)).collect::<Vec<_>>().join(", ");
     if listed.is_empty() { "1".to_owned() } else { format!("{column} IN ({ids})") }
 }

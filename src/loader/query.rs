@@ -6,7 +6,6 @@ use super::target::Column;
 use super::{Error, Field, Result, Session, Target, Upload};
 use crate::clickhouse::conversion::Conversion;
 use publication_protocol::sql::data_type::{Kind, Type};
-use publication_protocol::sql::lexer::has_name;
 use publication_protocol::sql::quoting::{identifier, literal};
 
 pub(crate) struct Query {
@@ -69,32 +68,6 @@ impl Query {
         }
     }
 
-    /// For a query that reads the target. `SELECT *` leaves out MATERIALIZED columns, and the INSERT then computes them again.
-    pub(crate) fn check_as_copy(&mut self, target: &Target) -> Result<()> {
-        let of_kind =
-            |kind: &'static str| self.left_out(target).filter(move |column| column.default_kind == kind);
-        let mut warnings = Vec::new();
-        for Column { name, default_expression, .. } in of_kind("MATERIALIZED") {
-            let name = identifier(name);
-            let left_out = format!(
-                "the query reads {}, but does not return its MATERIALIZED column {name}",
-                target.shown()
-            );
-            if let Some(input) = of_kind("EPHEMERAL").find(|input| has_name(default_expression, &input.name))
-            {
-                let input = identifier(&input.name);
-                return Err(Error::Refused(format!(
-                    "{left_out}. Its values would be lost, because {input} is not stored. Return {name} or {input}"
-                )));
-            }
-            warnings.push(format!(
-                "{left_out}, which is therefore computed again. Return it to keep the stored values"
-            ));
-        }
-        self.warnings.extend(warnings);
-        Ok(())
-    }
-
     /// What follows `INSERT INTO table (columns)`.
     pub(super) fn select(&self, condition: &str) -> String {
         format!(
@@ -126,18 +99,15 @@ impl Query {
                 known.join(", ")
             ));
         };
-        let Conversion { changes, rounds } = Conversion::of(&quoted, &from, to);
+        let Conversion { mut changes, inexact, .. } = Conversion::of(&quoted, &from, to);
+        let printed = by_printed_digits(&quoted, &from, to);
+        // The INSERT then has nothing left to convert.
+        changes.extend(inexact.into_iter().filter(|_| printed.is_none()));
         let types = format!("the query returns {quoted} as {from}, and {shown} stores it as {to}");
-        // A number that would lose a digit fails the load instead.
-        if rounds && !matches!(Type::parse(to).kind(), Kind::Integer | Kind::Decimal) {
-            self.warnings.push(format!(
-                "{types}, which may change its decimal places. Convert it in the query if that is meant"
-            ));
-        }
         let message = literal(&format!(
             "{OWN_MESSAGE}{types}, which cannot hold one of its values. Correct the value, round or convert it in the query, or pass --evolve with a type that holds the column's values and this one{OWN_MESSAGE}"
         ));
-        let value = by_printed_digits(&quoted, &from, to).unwrap_or(quoted);
+        let value = printed.unwrap_or(quoted);
         // Not a WHERE clause, which the server could apply to rows that the query itself filters out later.
         self.values.push(match changes.is_empty() {
             true => value,

@@ -1,27 +1,20 @@
 //! Finds the tables that the query reads. It runs on one server, which may lag behind or hold only one shard of them.
 
 use super::backlog::Backlog;
-use super::target::{Replica, groups, replicas};
+use super::copies::Copies;
+use super::reads::{Table, distributed, merged, read_by};
 use super::{Error, Query, Result, Session, Target};
 use crate::wait::Wait;
 use publication_protocol::sql::engine::Engine;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::literal;
+use publication_protocol::types::identity::RETIRED_INFIX;
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// Engines and table functions that read tables which the query does not name.
-const OPAQUE: &[&str] = &[
-    "Merge",
-    "Buffer",
-    "MaterializedView",
-    "merge",
-    "cluster",
-    "clusterAllReplicas",
-    "remote",
-    "remoteSecure",
-];
+/// The engines outside the MergeTree family that keep their rows on one server.
+const LOCAL_ENGINES: [&str; 6] = ["Log", "TinyLog", "StripeLog", "Memory", "Join", "EmbeddedRocksDB"];
 
 #[derive(Default)]
 pub(crate) struct Sources {
@@ -31,56 +24,59 @@ pub(crate) struct Sources {
 }
 
 #[derive(Deserialize)]
-struct Table {
-    database: String,
-    name: String,
-    engine: String,
-    engine_full: String,
-    as_select: String,
-}
-
-#[derive(Deserialize)]
 struct Explained {
     explain: String,
 }
 
 impl Sources {
-    /// Follows views and Distributed tables. Refuses a query that would read one shard of a sharded table.
+    /// Follows views and every other table that shows the rows of others. Refuses a query that would read only one server's
+    /// share of a table.
     pub(crate) async fn find(session: &Session, target: &Target, query: &Query) -> Result<Self> {
-        let (mut sources, mut views) = (Self::default(), BTreeSet::new());
-        let mut selects = vec![("the query".to_owned(), query.statement.select())];
-        while let Some((reader, select)) = selects.pop() {
-            let (tables, functions) = read_by(session, target, &select).await.unwrap_or_else(|_| {
-                sources.unknown(&format!("the tables that {reader} reads"));
-                Default::default()
-            });
-            for function in functions.iter().filter(|name| OPAQUE.contains(&name.as_str())) {
-                sources.unknown(&format!("the tables behind {function}()"));
+        let (mut sources, mut seen, mut local) = (Self::default(), BTreeSet::new(), Vec::new());
+        let mut pending = sources.follow(session, target, &query.statement.select()).await?;
+        while let Some(table) = pending.pop() {
+            if !seen.insert(table.full_name()) {
+                continue;
             }
-            for Table { database, name, engine, engine_full, as_select } in tables {
-                let shown = format!("{database}.{name}");
-                if engine.ends_with("MergeTree") {
-                    sources.tables.insert((TableName { database, table: name }, None));
-                } else if let Some((cluster, local)) = distributed(&engine_full) {
-                    sources.tables.insert((local, Some(cluster)));
-                } else if engine == "Buffer" && flushes_into(&engine_full, target) {
+            let shown = format!("{}.{}", table.database, table.name);
+            match table.engine.as_str() {
+                "View" => pending.extend(sources.follow(session, target, &table.as_select).await?),
+                "Distributed" => sources.add_distributed(&Engine::parse(&table.engine_full), &shown),
+                "Buffer" if flushes_into(&table.engine_full, target) => {
                     return Err(Error::Refused(format!(
                         "the query reads the Buffer table {shown}, whose next flush would insert its rows into {} a second time. Flush it with OPTIMIZE TABLE, and read the target instead",
                         target.shown()
                     )));
-                } else if engine == "View" && views.insert(shown.clone()) {
-                    selects.push((format!("the view {shown}"), as_select));
-                } else if engine == "Distributed" || OPAQUE.contains(&engine.as_str()) {
-                    sources.unknown(&format!("the tables behind {shown}"));
                 }
+                "Buffer" | "MaterializedView" | "Merge" => {
+                    let behind = table.behind(session).await?;
+                    if behind.is_empty() {
+                        sources.unknown(&format!("the tables behind {shown}"));
+                    }
+                    pending.extend(behind);
+                }
+                engine if engine.ends_with("MergeTree") || LOCAL_ENGINES.contains(&engine) => {
+                    local.push(table)
+                }
+                _ => {}
             }
         }
-        for (table, _) in
-            sources.tables.clone().iter().filter(|(_, cluster)| cluster.is_none() && target.shards > 1)
-        {
-            sources.check_shards(session, target, query, table).await?;
+        let cluster = sources.tables.iter().find_map(|(_, cluster)| cluster.clone());
+        for table in local {
+            let has_copies = check_copies(session, target, &table, cluster.is_some()).await?;
+            // A table that is joined to a Distributed table is read on each shard.
+            sources.tables.extend(has_copies.then(|| (table.full_name(), cluster.clone())));
+            sources.tables.insert((table.full_name(), None));
         }
         Ok(sources)
+    }
+
+    /// The target and its retained tables, as far as the query reads them.
+    pub(crate) fn versions_of(&self, target: &Target) -> BTreeSet<&str> {
+        let retired = format!("{}{RETIRED_INFIX}", target.table);
+        let siblings = self.tables.iter().filter(|(it, _)| it.database == target.database);
+        let names = siblings.map(|(it, _)| it.table.as_str());
+        names.filter(|name| *name == target.table || name.starts_with(&retired)).collect()
     }
 
     pub(crate) fn include(&self, target: &Target) -> bool {
@@ -100,11 +96,21 @@ impl Sources {
             let shown = format!("{}.{}", table.database, table.table);
             let (mut first, mut pulled, mut told) = (BTreeMap::new(), false, false);
             loop {
-                let read = backlogs(session, target, &table, cluster.as_deref()).await;
-                let Some(now) = read.ok().filter(|now| now.iter().all(|it| it.read_only == 0)) else {
-                    self.unknown(&format!("the replicas of {shown}"));
-                    break;
+                let now = match backlogs(session, target, &table, cluster.as_deref()).await {
+                    // The login of another cluster need not see its system tables.
+                    Err(Error::Refused(_)) if cluster.as_ref().is_some_and(|it| *it != target.cluster) => {
+                        self.unknown(&format!("the replicas of {shown}"));
+                        break;
+                    }
+                    read => {
+                        read.map_err(|error| error.within(&format!("cannot tell whether {shown} lags")))?
+                    }
                 };
+                if let Some(Backlog { host, .. }) = now.iter().find(|it| it.read_only != 0) {
+                    return Err(Error::Unavailable(format!(
+                        "{shown} is read-only on {host}, so it may lack rows there. Check its Keeper session. If its replica was dropped, run SYSTEM RESTORE REPLICA there"
+                    )));
+                }
                 let mut lags =
                     |it: &Backlog| it.lacks_rows_of(first.entry(it.host.clone()).or_insert(it.clone()));
                 let lagging: Vec<&Backlog> = now.iter().filter(|it| lags(it)).collect();
@@ -135,68 +141,76 @@ impl Sources {
             .push(format!("cannot tell whether {what} have all their rows where the query reads them"));
     }
 
-    async fn check_shards(
-        &mut self,
-        session: &Session,
-        target: &Target,
-        query: &Query,
-        table: &TableName,
-    ) -> Result<()> {
-        let mut copies = replicas(session, &target.cluster, &table.database, &table.table).await?;
-        copies.retain(Replica::has_table);
-        let is_elsewhere = |group: &Vec<usize>| {
-            group.iter().all(|at| copies[*at].server != target.definition.server)
-                && group.iter().any(|at| copies[*at].row_count > 0)
-        };
-        if !groups(&copies).iter().any(is_elsewhere) {
-            return Ok(());
-        }
-        let shown = format!("{}.{}", table.database, table.table);
-        let one_shard = format!(
-            "the query reads {shown} on {} only, but other shards have rows of it too",
-            session.label()
-        );
-        let all = tables(session, "engine = 'Distributed' ORDER BY database, name").await?;
-        let Some(over) =
-            all.iter().find(|it| distributed(&it.engine_full).is_some_and(|(_, local)| local == *table))
-        else {
-            self.warnings
-                .push(format!("{one_shard}. Unless they are copies, read it through a Distributed table"));
-            return Ok(());
-        };
-        // A table that is joined to a Distributed table is read on each shard. The plan of this server then lacks it.
-        if let Some(cluster) = self.tables.iter().find_map(|(_, cluster)| cluster.clone()) {
-            let settings = [
-                ("prefer_localhost_replica", "0"),
-                ("optimize_trivial_count_query", "0"),
-                ("optimize_use_projections", "0"),
-            ];
-            let plan = explain(session, target, &query.statement.select(), &settings).await?;
-            if !plan.iter().any(|step| step.ends_with(&format!("({shown})"))) {
-                self.warnings.push(format!(
-                    "the query reads the local table {shown}, so each shard sees only its own rows of it"
-                ));
-                self.tables.insert((table.clone(), Some(cluster)));
-                return Ok(());
+    /// Notes what one SELECT reads on other servers, and gives the tables that it reads on this one.
+    async fn follow(&mut self, session: &Session, target: &Target, select: &str) -> Result<Vec<Table>> {
+        let (mut tables, calls) = read_by(session, target, select).await?;
+        for call in calls {
+            match call.name.as_str() {
+                "merge" => tables.extend(merged(session, &call, &target.database).await?),
+                function => self.add_distributed(&call, &format!("{function}()")),
             }
         }
-        Err(Error::Refused(format!(
-            "{one_shard}. Read the Distributed table {}.{} instead",
-            over.database, over.name
-        )))
+        Ok(tables)
     }
+
+    fn add_distributed(&mut self, engine: &Engine, shown: &str) {
+        match distributed(engine) {
+            Some((cluster, local)) => _ = self.tables.insert((local, Some(cluster))),
+            None => self.unknown(&format!("the tables behind {shown}")),
+        }
+    }
+}
+
+/// Refuses a table of which other servers have rows that this one lacks. Says whether they have copies of it.
+async fn check_copies(
+    session: &Session,
+    target: &Target,
+    table: &Table,
+    may_be_joined: bool,
+) -> Result<bool> {
+    let name = table.full_name();
+    let copies = Copies::read(session, target, &name, &table.engine).await?;
+    if !copies.may_have_rows_elsewhere() {
+        return Ok(false);
+    }
+    let is_over =
+        |it: &Table| distributed(&Engine::parse(&it.engine_full)).is_some_and(|(_, local)| local == name);
+    let all = Table::all(session, "engine = 'Distributed' ORDER BY database, name").await?;
+    let over = all.into_iter().find(is_over).filter(|_| target.shards > 1);
+    // A Distributed table says that the shards add up, even if they are equal.
+    let elsewhere = match over.is_some() && !may_be_joined {
+        true => "other shards have rows of it too".to_owned(),
+        false => match copies.are_equal(session, target).await {
+            Ok(true) => return Ok(true),
+            Ok(false) => "other servers have other rows in it".to_owned(),
+            Err(Error::Refused(why)) => format!("other servers have it too, and cannot be compared ({why})"),
+            Err(error) => return Err(error.within(&format!("cannot compare the copies of {}", table.name))),
+        },
+    };
+    let (shown, cluster) = (format!("{}.{}", name.database, name.table), literal(&target.cluster));
+    let is_unreplicated = !table.engine.starts_with("Replicated") && target.servers().count() > target.shards;
+    let remedy = match over {
+        Some(over) => format!("Read the Distributed table {}.{} instead", over.database, over.name),
+        None if is_unreplicated => format!(
+            "Give it a replicated engine, or read the rows of all servers as clusterAllReplicas({cluster}, {shown})"
+        ),
+        None => format!("Read all shards through a Distributed table, or as cluster({cluster}, {shown})"),
+    };
+    let join = match may_be_joined {
+        true => {
+            ". Use GLOBAL JOIN or GLOBAL IN with it. If the matching rows of two Distributed tables are always on the same shard, add SETTINGS distributed_product_mode = 'local' instead"
+        }
+        false => "",
+    };
+    Err(Error::Refused(format!(
+        "the query reads the local table {shown} on {}, but {elsewhere}. {remedy}{join}",
+        session.label()
+    )))
 }
 
 fn flushes_into(engine_full: &str, target: &Target) -> bool {
     let engine = Engine::parse(engine_full);
     engine.text(0).as_ref() == Some(&target.database) && engine.text(1).as_ref() == Some(&target.table)
-}
-
-/// The cluster and the local table of a Distributed table, unless its database differs by replica.
-fn distributed(engine_full: &str) -> Option<(String, TableName)> {
-    let engine = Some(Engine::parse(engine_full)).filter(|engine| engine.name == "Distributed")?;
-    let database = engine.text(1).filter(|database| !database.is_empty())?;
-    Some((engine.text(0)?, TableName { database, table: engine.text(2)? }))
 }
 
 pub(super) async fn explain(
@@ -208,34 +222,6 @@ pub(super) async fn explain(
     let settings = [&[("database", target.database.as_str())], settings].concat();
     let lines = session.rows::<Explained>(&format!("EXPLAIN {what}"), &settings).await?;
     Ok(lines.into_iter().map(|line| line.explain.trim_start().to_owned()).collect())
-}
-
-/// The tables and the table functions that one SELECT names, as the server resolves them.
-async fn read_by(session: &Session, target: &Target, select: &str) -> Result<(Vec<Table>, BTreeSet<String>)> {
-    let tree =
-        explain(session, target, &format!("QUERY TREE {select}"), &[("allow_experimental_analyzer", "1")])
-            .await?;
-    let values = |node: &'static str, field: &'static str| {
-        let values = tree.iter().filter_map(move |line| Some(line.strip_prefix(node)?.split_once(field)?.1));
-        values.map(|value| value.split_once(", final: ").map_or(value, |(value, _)| value))
-    };
-    // Names are not quoted, so any dot may end that of the database.
-    let splits = values("TABLE id: ", ", table_name: ").flat_map(|name| {
-        name.match_indices('.').map(|(at, _)| (literal(&name[..at]), literal(&name[at + 1..])))
-    });
-    let conditions: BTreeSet<String> =
-        splits.map(|(d, t)| format!("(database = {d} AND name = {t})")).collect();
-    let found = match conditions.is_empty() {
-        true => Vec::new(),
-        false => tables(session, &Vec::from_iter(conditions).join(" OR ")).await?,
-    };
-    Ok((found, values("TABLE_FUNCTION id: ", ", table_function_name: ").map(str::to_owned).collect()))
-}
-
-async fn tables(session: &Session, condition: &str) -> Result<Vec<Table>> {
-    let sql =
-        format!("SELECT database, name, engine, engine_full, as_select FROM system.tables WHERE {condition}");
-    session.rows(&sql, &[]).await
 }
 
 /// Of all servers of `cluster`, or else of the one that runs the query. Empty for a table that is not replicated.

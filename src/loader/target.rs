@@ -78,7 +78,7 @@ impl Column {
 }
 
 /// A table on one server.
-#[derive(Deserialize)]
+#[derive(Clone, Deserialize)]
 pub(super) struct Replica {
     pub server: String,
     pub host: String,

@@ -22,6 +22,7 @@
   {% do publication.publication_refuse_config(target, way) %}
   {%- if way == 'snapshot' -%}
     {% do publication.publication_wait_for_parents(model) %}
+    {% do publication.publication_refuse_changed_values(model['compiled_code'], 'select * from ' ~ this) %}
     {#- The adapter builds the whole new table, and swaps it in through this macro. -#}
     {% do context.update(exchange_tables_atomic=publication.publication_exchange) %}
     {% do context.update(create_columns=publication.publication_widen_snapshot, snapshot_merge_sql=publication.publication_merge_snapshot) %}

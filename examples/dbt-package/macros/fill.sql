@@ -99,6 +99,9 @@
   {%- set changes = on_change != 'ignore'
     and adapter.check_incremental_schema_changes(on_change, target, sql, query_settings=config.get('query_settings', {})) -%}
   {%- if way == 'merged' -%}
+    {#- The new table has the model's types, but on shards those of the live table. -#}
+    {%- set old, new = 'select * from ' ~ this, sql -%}
+    {% do publication.publication_refuse_changed_values(new if distributed else old, old if distributed else new) %}
     {% do clickhouse__incremental_legacy(existing, candidate, changes, key, distributed) %}
   {%- elif changes and on_change == 'sync_all_columns' and (changes.columns_to_drop or changes.columns_to_modify) -%}
     {% do exceptions.raise_compiler_error(
@@ -109,4 +112,22 @@
     {#- REPLACE PARTITION needs the same columns in both tables, so the operator admits no candidate before this. -#}
     {% do clickhouse__apply_column_changes(changes, existing, distributed) %}
   {%- endif -%}
+{% endmacro %}
+
+{#- The adapter inserts the rows of the query `rows` into columns with the types of the query `pattern`. ClickHouse would cut or wrap
+    a value that does not fit, so each must come back as it was. One that wraps around comes back too, but has another sign meanwhile. -#}
+{% macro publication_refuse_changed_values(rows, pattern) %}
+  {%- set literal, settings, types = publication.publication_literal, adapter.get_model_query_settings(model), {} -%}
+  {%- for column in run_query('describe (\n' ~ pattern ~ '\n) ' ~ settings).rows %}{% do types.update({column[0]: column[1]}) %}{% endfor -%}
+  {%- for column in run_query('describe (\n' ~ rows ~ '\n) ' ~ settings).rows if types.get(column[0], column[1]) != column[1] -%}
+    {%- set name, own, stored = adapter.quote(column[0]), column[1], types[column[0]] -%}
+    {%- set converted = 'cast(' ~ name ~ ', ' ~ literal(stored) ~ ')' -%}
+    {%- set was = 'toString(tuple(' ~ name ~ '))' -%}
+    {%- if run_query('select 1 from (\n' ~ rows ~ '\n) where ' ~ was ~ ' != toString(tuple(cast(' ~ converted ~ ', ' ~ literal(own) ~ ')))'
+      ~ ' or countSubstrings(' ~ was ~ ", '-') != countSubstrings(toString(tuple(" ~ converted ~ ")), '-') limit 1 " ~ settings).rows -%}
+      {% do exceptions.raise_compiler_error(
+        this ~ ' is unchanged, because its column ' ~ column[0] ~ ' would go from ' ~ own ~ ' into ' ~ stored ~ ', which cannot hold one of its values. '
+        ~ "Give the column the live table's type in the model, or first change that type with ALTER TABLE.") %}
+    {%- endif -%}
+  {%- endfor -%}
 {% endmacro %}

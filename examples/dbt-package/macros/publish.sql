@@ -3,8 +3,8 @@
 {% macro publication_publish(candidate, whole, target, way) %}
   {%- set options = publication.publication_options() -%}
   {%- if config.get('materialized') != 'publication' -%}
-    {#- Plain dbt builds empty tables too. -#}
-    {% do options.setdefault('allow_empty', true) %}
+    {#- Plain dbt builds empty tables too. That is harmless while the live table has no rows to lose. -#}
+    {% do options.setdefault('allow_empty', way == 'partitions' or not publication.publication_has_rows(target)) %}
     {% do options.setdefault('allow_empty_shards', true) %}
   {%- endif -%}
   {%- set helpers = [] if whole is sameas candidate else [whole] -%}
@@ -52,6 +52,14 @@
     {% do dropped.append(obstacle) %}
   {%- endfor -%}
   {% do exceptions.raise_compiler_error(target ~ ' was not published, because other tables kept getting in its way. Repeat the run.') %}
+{% endmacro %}
+
+{#- Whether any server stores rows in the table. -#}
+{% macro publication_has_rows(table) %}
+  {%- set literal, cluster = publication.publication_literal, adapter.get_clickhouse_cluster_name() -%}
+  {%- set filled = 'select name from system.tables where database = ' ~ literal(table.schema) ~ ' and name = ' ~ literal(table.identifier)
+    ~ ' and total_rows > 0' -%}
+  {{ return(run_query('select name from clusterAllReplicas(' ~ literal(cluster[1:-1]) ~ ', view(' ~ filled ~ '))' if cluster else filled).rows | length > 0) }}
 {% endmacro %}
 
 {#- dbt would add a snapshot's new columns to the live table. A copy gets them instead, so they go live with their rows. -#}

@@ -83,7 +83,7 @@
 {#- The model's `publication_*` keys of `meta`, without the prefix. A misspelt or misplaced key would silently drop a check. -#}
 {% macro publication_options() %}
   {%- set known = ['checks', 'approval', 'retain_seconds', 'deadline_seconds', 'distribute_by', 'allow_empty', 'allow_empty_shards',
-    'discard_writes', 'enabled'] -%}
+    'allow_local_sources', 'discard_writes', 'enabled'] -%}
   {%- for key in model['config'] if key.startswith('publication_') -%}
     {% do exceptions.raise_compiler_error(key ~ " belongs in the model's meta: meta={'" ~ key ~ "': ...}") %}
   {%- endfor -%}
@@ -343,12 +343,16 @@
     {%- set name = parent.get('identifier') or parent.alias -%}
     {%- set lag = 'from system.replicas where inserts_in_queue > 0 and toUInt32(inserts_oldest_time) <= ' ~ since
       ~ ' and database = ' ~ own.publication_literal(parent.schema) ~ ' and table = ' ~ own.publication_literal(name) -%}
-    {%- if parent.config.get('materialized') in ['view', 'ephemeral'] -%}
+    {%- set is_view = parent.config.get('materialized') in ['view', 'ephemeral'] -%}
+    {%- set engine = '' if is_view else run_query('select engine from system.tables where database = '
+      ~ own.publication_literal(parent.schema) ~ ' and name = ' ~ own.publication_literal(name)).rows | map('first') | join -%}
+    {%- if is_view -%}
       {% do own.publication_wait_for_parents(parent, since) %}
-    {%- elif not own.publication_is_replicated(parent.schema, name) -%}
+    {%- elif not engine.startswith('Replicated') -%}
       {#- It fetches nothing. -#}
     {%- elif not run_query("select name from system.tables where database = 'system' and name = 'replicas'").rows -%}
-      {% do log('Cannot tell whether this replica has all rows of ' ~ name ~ '. Grant SELECT on system.replicas.', info=true) %}
+      {% do exceptions.raise_compiler_error(
+        'Cannot tell whether this replica has all rows of ' ~ parent.schema ~ '.' ~ name ~ ". Grant SELECT ON system.replicas to dbt's user.") %}
     {%- else -%}
       {%- for second in range(var('publication_source_wait_seconds', 600) + 1) -%}
         {%- if not run_query('select table ' ~ lag).rows %}{% break %}{% endif -%}
@@ -359,25 +363,37 @@
         {% do run_query('select sleep(1)') %}
       {%- endfor -%}
     {%- endif -%}
+    {#- The package's ref() gives all shards of a published model. -#}
+    {%- if engine.endswith('MergeTree') and not (parent.config.get('materialized') == 'publication' and own.publication_begin is defined) -%}
+      {% do own.publication_refuse_local_source(parent.schema, name, engine) %}
+    {%- endif -%}
   {%- endfor -%}
 {% endmacro %}
 
-{#- Fails if the table is not replicated and its rows are on another server: the model would be published without them. -#}
-{% macro publication_is_replicated(schema, name) %}
-  {%- set own = context.get('publication', context) -%}
-  {%- set cluster = adapter.get_clickhouse_cluster_name() -%}
-  {%- set which = ' where database = ' ~ own.publication_literal(schema) ~ ' and name = ' ~ own.publication_literal(name) -%}
-  {%- for engine, rows in run_query('select engine, total_rows from system.tables' ~ which).rows -%}
-    {%- if engine.startswith('Replicated') -%}
-      {{ return(true) }}
-    {%- elif cluster and engine.endswith('MergeTree') and rows == 0 and run_query(
-      'select name from clusterAllReplicas(' ~ own.publication_literal(cluster[1:-1]) ~ ', view(select name from system.tables' ~ which ~ ' and total_rows > 0))').rows -%}
-      {% do exceptions.raise_compiler_error(
-        schema ~ '.' ~ name ~ ' is empty on this server, but has rows on another. Give it a Replicated engine, '
-        ~ 'or connect to the server that has its rows.') %}
-    {%- endif -%}
-  {%- endfor -%}
-  {{ return(false) }}
+{#- Fails if another server has rows in the table that this one lacks: the model would be published without them. -#}
+{% macro publication_refuse_local_source(schema, name, engine) %}
+  {%- set literal, cluster = context.get('publication', context).publication_literal, adapter.get_clickhouse_cluster_name() -%}
+  {%- if not cluster or (config.get('meta') or {}).get('publication_allow_local_sources') is sameas true %}{{ return('') }}{% endif -%}
+  {%- set everywhere = 'clusterAllReplicas(' ~ literal(cluster[1:-1]) ~ ', view(' -%}
+  {%- set which = ' where database = ' ~ literal(schema) ~ ' and table = ' ~ literal(name) -%}
+  {#- The replicas of one table have the same `copy`. -#}
+  {%- set sizes = 'select toString(serverUUID()) as server, ' ~ ('zookeeper_path' if engine.startswith('Replicated') else 'server')
+    ~ ' as copy, total_rows from system.tables'
+    ~ (' as t join (select table as replicated, zookeeper_path from system.replicas' ~ which ~ ') as r on name = replicated'
+       if engine.startswith('Replicated')) ~ which -%}
+  {%- set copies = run_query('select argMax(server, total_rows) as fullest, max(total_rows) as size,'
+    ~ ' max(server = (select toString(serverUUID()))) as is_own from ' ~ everywhere ~ sizes ~ ')) group by copy having size > 0 or is_own').rows -%}
+  {%- if copies | length < 2 %}{{ return('') }}{% endif -%}
+  {%- set counts_differ = engine in ['MergeTree', 'ReplicatedMergeTree'] and copies | map(attribute='size') | unique | list | length > 1 -%}
+  {%- if counts_differ or run_query('select distinct content from ' ~ everywhere
+    ~ 'select toString(serverUUID()) as server, content from (select toString((count(), sum(sipHash64(toString(tuple(*)))))) as content from '
+    ~ api.Relation.create(schema=schema, identifier=name) ~ '))) ' ~ "where server in ('" ~ copies | map('first') | join("', '")
+    ~ "') settings final = 1, asterisk_include_materialized_columns = 1").rows | length > 1 -%}
+    {% do exceptions.raise_compiler_error(
+      model.name ~ ' would read ' ~ schema ~ '.' ~ name ~ ' on this server only, but that table has rows on another which this one lacks. '
+      ~ 'Read a Distributed table over it, or replicate it between all servers. If the model reads the other servers itself, '
+      ~ "add meta={'publication_allow_local_sources': true} to its config.") %}
+  {%- endif -%}
 {% endmacro %}
 
 {#- A replicated table drops an inserted block that equals an earlier one, even within one INSERT. A parallel INSERT would leave

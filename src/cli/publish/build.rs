@@ -9,10 +9,12 @@ use crate::cli::failure::Stop;
 use crate::cli::output::note;
 use crate::cli::submit::{Rows, Spec, Submission};
 use crate::loader::{
-    Adjustment, Candidate, Content, ELSEWHERE, Error, Query, Route, Session, Sources, Target, check_values,
+    Adjustment, Candidate, Content, ELSEWHERE, Error, Query, Route, Session, Sources, Target, check_left_out,
+    check_values,
 };
 use k8s_openapi::jiff::Timestamp;
 use publication_protocol::types::identity::{CANDIDATE_INFIX, Names, PARTITION_INFIX};
+use std::collections::BTreeSet;
 use std::io::IsTerminal;
 use std::time::Duration;
 
@@ -168,10 +170,9 @@ async fn check(
         let query = file.check(session, &target).await?;
         return Ok((target, route, query, Sources::default()));
     }
-    let mut query = Query::check(session, &target, query).await?;
+    let query = Query::check(session, &target, query).await?;
     let sources = Sources::find(session, &target, &query).await?;
     if sources.include(&target) {
-        query.check_as_copy(&target)?;
         Content::check_visible(session, &target, &args.terms.partitions()).await?;
     }
     Ok((target, route, query, sources))
@@ -202,6 +203,16 @@ async fn load(
     for warning in query.warnings.iter().chain(&sources.warnings) {
         note(&format!("warning: {warning}."));
     }
+    let check_left_out = async |listed: &BTreeSet<&str>| {
+        for source in sources.versions_of(target) {
+            check_left_out(session, target, query, source, listed).await?;
+        }
+        Ok::<_, Error>(())
+    };
+    // Otherwise only the load shows which partitions have to be read.
+    if !args.terms.partitions_from_data {
+        check_left_out(&listed).await?;
+    }
     note(&format!("Loading {}.", candidate.shown()));
     // A scheduler keeps standard error in its log, where no row value belongs.
     let with_values = std::io::stderr().is_terminal();
@@ -210,7 +221,7 @@ async fn load(
         never = progress::show(candidate, query.upload.as_ref()) => match never {},
     }
     let mut loaded = candidate.count().await?;
-    for warning in query.upload.as_ref().map_or(Ok(Vec::new()), |upload| upload.check_count(&loaded))? {
+    if let Some(warning) = query.upload.as_ref().map_or(Ok(None), |upload| upload.check_count(&loaded))? {
         note(&format!("warning: {warning}."));
     }
     note(&format!("Loaded {} rows.", loaded.rows));
@@ -243,6 +254,9 @@ async fn load(
     if args.terms.is_partial() {
         partitions = args.terms.partitions_of(candidate).await?;
         let listed = partitions.iter().map(String::as_str).collect();
+        if args.terms.partitions_from_data {
+            check_left_out(&listed).await?;
+        }
         loaded.emptied = args.terms.emptied_shard(&listed, &candidate.partitions(&listed).await?)?;
         table_rows +=
             loaded.previous_rows.saturating_sub(Content::read(session, target, &listed).await?.rows);

@@ -15,7 +15,7 @@ const HEADING: &str = "How the file is written (only with --file)";
 #[derive(Debug, Args)]
 #[group(skip)]
 #[command(group = ArgGroup::new("spelling").multiple(true).conflicts_with_all(["candidate", "query", "query_file"])
-    .args(["skip_lines", "ignore_column", "decimal_mark", "date_order", "unix_time", "dialect", "null", "keep_spaces"]))]
+    .args(["skip_lines", "ignore_column", "decimal_mark", "date_order", "unix_time", "dialect", "null", "keep_spaces", "trim_spaces"]))]
 pub(super) struct Spelling {
     /// Skip this many lines above the header. Needed only for a title that could be a row.
     #[arg(long, value_name = "N", help_heading = HEADING)]
@@ -41,6 +41,9 @@ pub(super) struct Spelling {
     /// Keep the spaces around text that has no quotes in CSV.
     #[arg(long, help_heading = HEADING)]
     keep_spaces: bool,
+    /// Drop the spaces around text that has no quotes in CSV.
+    #[arg(long, conflicts_with = "keep_spaces", help_heading = HEADING)]
+    trim_spaces: bool,
 }
 
 /// Types that were guessed from some rows would turn a postcode into a number.
@@ -66,7 +69,7 @@ impl Spelling {
             skip_lines: self.skip_lines.unwrap_or(0),
             ignored: self.ignore_column.clone(),
             nulls: self.null.clone(),
-            keeps_spaces: self.keep_spaces,
+            keeps_spaces: (self.keep_spaces || self.trim_spaces).then_some(self.keep_spaces),
             has_least_rows: rows.exact.or(rows.min).is_some(),
         }
     }
@@ -83,6 +86,8 @@ impl Spelling {
             dialect,
             null,
             keep_spaces,
+            // Without it, the same file gives the same rows or is refused.
+            trim_spaces: _,
         } = self;
         let content = (may_resume && path.is_file()).then(|| digest(path).ok());
         let mut request = json!([

@@ -45,7 +45,7 @@ pub(super) struct Terms {
     empty_partition: Vec<String>,
     /// Replace exactly the partitions that the load has rows for. One row is enough to replace its whole partition.
     #[arg(long, conflicts_with_all = ["candidate", "partition", "empty_partition"], help_heading = PARTITIONS)]
-    partitions_from_data: bool,
+    pub partitions_from_data: bool,
     /// With --partitions-from-data, refuse a load with more partitions than this. Defaults to 31.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=256), requires = "partitions_from_data", conflicts_with_all = ["candidate", "partition", "empty_partition"], help_heading = PARTITIONS)]
     max_partitions: Option<u16>,

@@ -86,6 +86,12 @@ impl Row {
         &self.text[start..self.ends.get(at).copied().unwrap_or(self.text.len())]
     }
 
+    /// Whether every delimiter has a space beside it.
+    fn is_padded(&self) -> bool {
+        let has_space = |at: usize| self.field(at).ends_with(b" ") || self.field(at + 1).starts_with(b" ");
+        !self.ends.is_empty() && (0..self.ends.len()).all(has_space)
+    }
+
     fn names(&self) -> Vec<String> {
         let name = |field: &[u8]| {
             let name = String::from_utf8_lossy(field.trim_ascii());
@@ -137,7 +143,7 @@ pub(super) fn layout(mut lines: Lines, file: &File, header: &mut Header) -> Resu
         });
     }
     let has_tabs = row.delimiter == b'\t';
-    let written = Fields::new(&fields, file, !has_tabs);
+    let written = Fields::new(&fields, file, !has_tabs, row.is_padded());
     let block = is_csv.then(|| Block::new(&fields, !has_tabs));
     let may_group_digits = row.delimiter != b',' && row.escapes != Some(true);
     let locale = Locale::new(&fields, file, may_group_digits);
@@ -249,10 +255,6 @@ impl Rows for Table {
         Some(&self.locale)
     }
 
-    fn warnings(&self) -> Vec<String> {
-        self.fields.warnings()
-    }
-
     fn next(&mut self, out: &mut Vec<u8>) -> Result<Step> {
         let Self { lines, row, .. } = self;
         if !lines.advance()? {
@@ -323,14 +325,14 @@ impl Rows for Table {
         }
         if let Some(block) = &mut self.block {
             for (at, field) in row.fields().enumerate() {
-                block.push(at, &self.fields.read(line, at, field));
+                block.push(at, &self.fields.read(line, at, field)?);
             }
             block.end_row(line, out);
         } else {
             write!(out, "{line}").map_err(unreadable)?;
             for (at, field) in row.fields().enumerate() {
                 out.push(row.delimiter);
-                out.extend_from_slice(&self.fields.read(line, at, field));
+                out.extend_from_slice(&self.fields.read(line, at, field)?);
             }
             out.push(b'\n');
         }
@@ -352,7 +354,7 @@ mod tests {
             row: Row::new(b',', Some(false)),
             header: Vec::new(),
             names: vec![String::new(); COLUMNS],
-            fields: Fields::new(&[], &File::default(), true),
+            fields: Fields::new(&[], &File::default(), true, false),
             locale: Locale::default(),
             block: None,
             unnamed: (1..COLUMNS).collect(),

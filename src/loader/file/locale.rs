@@ -127,10 +127,6 @@ impl Rows for ReadAhead {
         out.extend(std::mem::take(&mut self.bytes));
         self.steps.next().map_or_else(|| self.rest.next(out), Ok)
     }
-
-    fn warnings(&self) -> Vec<String> {
-        self.rest.warnings()
-    }
 }
 
 #[cfg(test)]

@@ -51,7 +51,8 @@ pub(crate) struct File {
     pub ignored: Vec<String>,
     /// The words that stand for NULL between delimiters.
     pub nulls: Vec<String>,
-    pub keeps_spaces: bool,
+    /// Whether the spaces around text without quotes belong to it.
+    pub keeps_spaces: Option<bool>,
     /// The author gave the least number of rows, which a pipe that ends early would miss.
     pub has_least_rows: bool,
 }

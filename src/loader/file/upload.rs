@@ -44,11 +44,6 @@ pub(super) trait Rows: Send {
     fn locale(&self) -> Option<&Locale> {
         None
     }
-
-    /// About the rows so far.
-    fn warnings(&self) -> Vec<String> {
-        Vec::new()
-    }
 }
 
 pub(super) enum Step {
@@ -63,7 +58,6 @@ pub(super) enum Step {
 struct Sent {
     rows: Option<u64>,
     empty: u64,
-    warnings: Vec<String>,
 }
 
 pub(crate) struct Upload {
@@ -92,18 +86,16 @@ impl Upload {
         (self.meter.read.load(Relaxed), self.meter.size.get().copied())
     }
 
-    /// Fails unless the candidate has each row that was sent. Gives the warnings about the rows.
-    pub(crate) fn check_count(&self, loaded: &Loaded) -> Result<Vec<String>> {
-        let Sent { rows, empty, warnings } =
-            self.sent.get().ok_or_else(|| refused("it was not sent to its end"))?;
+    /// Fails unless the candidate has each row that was sent. Gives the warning about empty rows, if there were any.
+    pub(crate) fn check_count(&self, loaded: &Loaded) -> Result<Option<String>> {
+        let Sent { rows, empty } = self.sent.get().ok_or_else(|| refused("it was not sent to its end"))?;
         if let Some(rows) = rows.filter(|rows| loaded.exact && *rows != loaded.rows) {
             return Err(Error::Unavailable(format!(
                 "the file has {rows} rows, but the candidate has {}",
                 loaded.rows
             )));
         }
-        let left_out = (*empty > 0).then(|| format!("{empty} empty row(s) of the file were left out"));
-        Ok(warnings.iter().cloned().chain(left_out).collect())
+        Ok((*empty > 0).then(|| format!("{empty} empty row(s) of the file were left out")))
     }
 
     /// Like [`Session::load`].
@@ -155,7 +147,7 @@ impl Upload {
 
 /// None if the request ended first.
 fn pump(mut rows: Box<dyn Rows>, mut chunk: Vec<u8>, chunks: &mpsc::Sender<Bytes>) -> Result<Option<Sent>> {
-    let mut sent = Sent { rows: Some(0), empty: 0, warnings: Vec::new() };
+    let mut sent = Sent { rows: Some(0), empty: 0 };
     loop {
         match rows.next(&mut chunk)? {
             Step::Row => sent.rows = sent.rows.map(|rows| rows + 1),
@@ -170,7 +162,6 @@ fn pump(mut rows: Box<dyn Rows>, mut chunk: Vec<u8>, chunks: &mpsc::Sender<Bytes
             }
         }
     }
-    sent.warnings = rows.warnings();
     let is_sent = chunk.is_empty() || chunks.blocking_send(chunk.into()).is_ok();
     Ok((is_sent && chunks.blocking_send(Bytes::new()).is_ok()).then_some(sent))
 }

@@ -327,7 +327,7 @@ fn converted(field: &str, from: &str, to: &str) -> Reading {
         }
         _ => None,
     };
-    let Conversion { changes, rounds } = Conversion::of(field, from, to);
+    let Conversion { changes, rounds, .. } = Conversion::of(field, from, to);
     match fits {
         Some(fits) => tests.push(Test::fits(format!("isNull({field}) OR {fits}"))),
         None => tests.extend(changes.iter().map(|changes| Test::fits(format!("NOT ({changes})")))),

@@ -124,7 +124,7 @@ async fn splitting(s: &mut Stage) -> Result<()> {
         );
         s.env.cluster.sql(0, &format!("TRUNCATE TABLE {}.expected", s.database)).await?;
         s.env.cluster.sql(0, &insert).await?;
-        bench.loads("a.csv", csv, &[]).await?;
+        bench.loads("a.csv", csv, &["--trim-spaces", "--null", "unused"]).await?;
     }
     Ok(())
 }
@@ -164,17 +164,18 @@ async fn advice(s: &mut Stage) -> Result<()> {
     bench.loads("a", zoned.replace("0.00005", "5e-05"), &[]).await?;
 
     let indexed = format!(",{}", CSV.replace("\n1", "\n0,1").replace("\n2", "\n1,2"));
-    let helped: [(String, i32, &[&str]); _] = [
-        (CSV.replace("\\N,", "NA,NA"), 1, &["--null", "NA"]),
-        (CSV.replace(",,", ",\"#N/A\","), 1, &["--null", "#N/A"]),
-        (CSV.replace("\\N", "NULL"), 0, &["--null", "NULL"]),
-        (CSV.replace("\"a \"", "a "), 0, &["--keep-spaces"]),
-        (CSV.replace("0.00005", "\"0,00005\""), 1, &["--decimal-mark", "comma"]),
-        (CSV.replace("2026-01-02", "2.1.2026"), 1, &["--date-order", "dmy"]),
-        (indexed, 1, &["--ignore-column", ""]),
+    let helped: [(String, &[&str]); _] = [
+        (CSV.replace("\\N,", "NA,NA"), &["--null", "NA"]),
+        (CSV.replace(",,", ",\"#N/A\","), &["--null", "#N/A"]),
+        (CSV.replace("\\N", "NULL"), &["--null", "NULL"]),
+        (CSV.replace("\"a \"", "a "), &["--keep-spaces"]),
+        (CSV.replace("\\N", " \\N"), &["--trim-spaces"]),
+        (CSV.replace("0.00005", "\"0,00005\""), &["--decimal-mark", "comma"]),
+        (CSV.replace("2026-01-02", "2.1.2026"), &["--date-order", "dmy"]),
+        (indexed, &["--ignore-column", ""]),
     ];
-    for (content, code, option) in helped {
-        ends(bench.start("a", content.as_bytes(), &[]).await?, code, option[0]).await?;
+    for (content, option) in helped {
+        ends(bench.start("a", content.as_bytes(), &[]).await?, 1, option[0]).await?;
         let said = bench.loads("a", &content, option).await.context(content)?;
         expect(&format!("a warning in {said}"), &said.contains("warning"), &false)?;
     }

@@ -84,6 +84,7 @@ pub async fn lagging_source(s: &mut Stage) -> Result<()> {
     for (lagging, query) in [
         (0, "SELECT * FROM staged"),
         (0, "SELECT number AS id, '' AS value FROM numbers(9000) WHERE id IN (SELECT id FROM staged_view)"),
+        (0, "SELECT * FROM merge('^staged$')"),
         (1, "SELECT * FROM staged_all SETTINGS prefer_localhost_replica = 0, load_balancing = 'random'"),
     ] {
         cluster.sql(lagging, &format!("SYSTEM STOP FETCHES {database}.staged")).await?;
@@ -97,14 +98,12 @@ pub async fn lagging_source(s: &mut Stage) -> Result<()> {
         ends(waiting, 0, "Succeeded").await?;
         on_every_replica(s, "SELECT count() FROM orders", &total.to_string()).await?;
     }
-    desk.run(
-        s,
-        &["--query", "SELECT * FROM merge('^staged$')"],
-        0,
-        "cannot tell whether the tables behind merge()",
-    )
-    .await
-    .map(drop)
+    // A replica without Keeper does not learn of new rows.
+    cluster.make_read_only(0, database, "staged").await?;
+    cluster.insert_on(1, database, "staged", 600, total).await?;
+    desk.run(s, &["--query", "SELECT * FROM staged"], 3, "is read-only on").await?;
+    cluster.restore_replica(0, database, "staged").await?;
+    on_every_replica(s, "SELECT count() FROM orders", &total.to_string()).await
 }
 
 pub async fn query_text(s: &mut Stage) -> Result<()> {
@@ -171,7 +170,7 @@ pub async fn conversions(s: &mut Stage) -> Result<()> {
     let all = select(&values.join(", "));
     sql(s, &[&format!("INSERT INTO plain {all}"), "SYSTEM SYNC REPLICA ON CLUSTER main DB.plain"]).await?;
     let desk = Desk::new(s).await?;
-    desk.run(s, &["--query", &all], 0, "as Float32, which may change its decimal places").await?;
+    desk.run(s, &["--query", &all], 0, "Succeeded").await?;
     let mut failures = Vec::new();
     for (data_type, _, unfit) in TYPES {
         let at = fitting().position(|(its, _)| its == data_type).context("a column")?;
@@ -208,13 +207,10 @@ pub async fn materialized(s: &mut Stage) -> Result<()> {
     desk.run(s, &["--query", "SELECT * FROM orders"], 1, "Return `kind` or `raw`").await?;
     desk.run(s, &["--query", "SELECT *, kind, arrived FROM orders"], 0, "Succeeded").await?;
     expect("the copy", &state(s, "orders", "1").await?, &before)?;
-    desk.run(
-        s,
-        &["--query", "SELECT id, 'b' AS raw FROM orders"],
-        0,
-        "`arrived`, which is therefore computed again",
-    )
-    .await?;
+    desk.run(s, &["--query", "SELECT id, 'b' AS raw FROM orders"], 1, "Return `arrived` to keep them")
+        .await?;
+    desk.run(s, &["--query", "SELECT id, 'b' AS raw, now64(9) AS arrived FROM orders"], 0, "Succeeded")
+        .await?;
     let buffer = "CREATE TABLE buffered (id UInt64) ENGINE = Buffer(currentDatabase(), orders, 1, 999, 999, 9, 9, 9999, 9999)";
     sql(s, &[buffer, "INSERT INTO buffered VALUES (2)"]).await?;
     desk.run(s, &["--query", "SELECT id FROM buffered"], 1, "a second time").await?;
@@ -368,10 +364,17 @@ pub async fn one_shard(s: &mut Stage) -> Result<()> {
         desk.run(s, &["--query", query], 1, &format!("Read the Distributed table {database}.{instead}"))
             .await?;
     }
-    // A name that only looks like the local table, and a join that each shard makes with its own rows.
+    // Nothing shows that the rows which match are on one shard, unless the query says so.
     let joined =
         format!("SELECT id, i.value AS value FROM orders_all AS o JOIN {database}.items AS i USING id");
-    for query in ["WITH orders AS (SELECT * FROM orders_all) SELECT * FROM orders", &joined] {
+    desk.run(s, &["--query", &joined], 1, "distributed_product_mode = 'local'").await?;
+    let joined = joined.replace(".items", ".items_all");
+    let (global, local) = (
+        joined.replace("JOIN", "GLOBAL JOIN"),
+        format!("{joined} SETTINGS distributed_product_mode = 'local'"),
+    );
+    // The first has a name that only looks like the local table.
+    for query in ["WITH orders AS (SELECT * FROM orders_all) SELECT * FROM orders", &global, &local] {
         desk.run(s, &["--query", query], 0, "Loaded 10 rows").await?;
         s.published_by_shard(&[3, 7]).await?;
     }

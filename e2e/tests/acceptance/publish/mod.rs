@@ -9,6 +9,7 @@ mod generated;
 mod meaning;
 mod order;
 mod schedule;
+mod sources;
 mod spellings;
 mod tables;
 mod writes;
@@ -25,7 +26,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use tokio::io::AsyncReadExt;
 
-pub const AREA: &[&[Case]] = &[CASES, formats::CASES, spellings::CASES, writes::CASES];
+pub const AREA: &[&[Case]] = &[CASES, formats::CASES, sources::CASES, spellings::CASES, writes::CASES];
 
 const CASES: &[Case] = &[
     case("publish_sums_up_on_a_terminal", 2, |s| Box::pin(on_a_terminal(s))),

@@ -73,7 +73,7 @@ fn changes(inserted: &Inserted) -> Vec<String> {
         Source::Namesake { data_type } if data_type != to => data_type,
         _ => return Vec::new(),
     };
-    let Conversion { mut changes, rounds } = Conversion::of(&old, from, to);
+    let Conversion { mut changes, rounds, .. } = Conversion::of(&old, from, to);
     let text = |value: &str, data_type: &str| format!("toString(tuple({}))", canonical(value, data_type));
     let differs = |(value, data_type): (String, &String)| {
         format!("{} != {}", text(&value, data_type), text(&old, from))

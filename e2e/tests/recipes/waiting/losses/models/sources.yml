@@ -1,0 +1,2 @@
+sources:
+  - {name: shop_raw, tables: [{name: sharded}, {name: copied}]}

@@ -1,0 +1,82 @@
+//! Tells whether the server that runs the query has all rows of a table which other servers store too.
+
+use super::target::{Replica, groups, replicas};
+use super::{Result, Session, Target};
+use publication_protocol::sql::parse::TableName;
+use publication_protocol::sql::quoting::{identifier, literal};
+use serde::Deserialize;
+
+/// The separate copies of one table in the target's cluster.
+pub(super) struct Copies<'a> {
+    table: &'a TableName,
+    engine: &'a str,
+    /// The fullest replica of the copy that the query reads, and that of each other copy which may have rows.
+    own: Option<Replica>,
+    others: Vec<Replica>,
+}
+
+#[derive(Deserialize)]
+struct Checksum {
+    server: String,
+    row_count: u64,
+    checksum: u64,
+}
+
+impl<'a> Copies<'a> {
+    pub(super) async fn read(
+        session: &Session,
+        target: &Target,
+        table: &'a TableName,
+        engine: &'a str,
+    ) -> Result<Self> {
+        let mut copies = Self { table, engine, own: None, others: Vec::new() };
+        if target.shards == 1 && (engine.starts_with("Replicated") || target.servers().count() == 1) {
+            return Ok(copies);
+        }
+        let mut all = replicas(session, &target.cluster, &table.database, &table.table).await?;
+        all.retain(Replica::has_table);
+        for group in groups(&all) {
+            let members = || group.iter().map(|at| &all[*at]);
+            let fullest = members().max_by_key(|replica| replica.row_count).cloned();
+            if members().any(|replica| replica.server == target.definition.server) {
+                copies.own = fullest;
+            } else {
+                // Only a MergeTree always knows its number of rows.
+                copies.others.extend(fullest.filter(|it| it.row_count > 0 || !engine.ends_with("MergeTree")));
+            }
+        }
+        Ok(copies)
+    }
+
+    pub(super) fn may_have_rows_elsewhere(&self) -> bool {
+        !self.others.is_empty()
+    }
+
+    /// Whether each other copy is empty, or has the same rows as this server's once they are merged.
+    pub(super) async fn are_equal(&self, session: &Session, target: &Target) -> Result<bool> {
+        let Some(own) = &self.own else { return Ok(false) };
+        let has_exact_count = self.engine.trim_start_matches("Replicated") == "MergeTree";
+        if has_exact_count && self.others.iter().any(|other| other.row_count != own.row_count) {
+            return Ok(false);
+        }
+        let sql = format!(
+            "SELECT * FROM clusterAllReplicas({}, view(SELECT toString(serverUUID()) AS server, __our_rows AS row_count, \
+             __our_sum AS checksum FROM (SELECT count() AS __our_rows, sum(sipHash64(toString(tuple(*)))) AS __our_sum FROM {}.{})))",
+            literal(&target.cluster),
+            identifier(&self.table.database),
+            identifier(&self.table.table)
+        );
+        let settings = [
+            ("final", "1"),
+            ("asterisk_include_materialized_columns", "1"),
+            ("aggregate_functions_null_for_empty", "0"),
+            ("empty_result_for_aggregation_by_empty_set", "0"),
+        ];
+        let checksums: Vec<Checksum> = session.rows(&sql, &settings).await?;
+        let content = |replica: &Replica| {
+            checksums.iter().find(|it| it.server == replica.server).map(|it| (it.row_count, it.checksum))
+        };
+        let is_covered = |theirs: (u64, u64)| theirs.0 == 0 || Some(theirs) == content(own);
+        Ok(self.others.iter().all(|other| content(other).is_some_and(is_covered)))
+    }
+}

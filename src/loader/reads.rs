@@ -1,0 +1,164 @@
+//! Lists the tables that one SELECT names, and those behind a table that stores no rows itself.
+
+use super::sources::explain;
+use super::{Error, Result, Session, Target};
+use publication_protocol::sql::engine::Engine;
+use publication_protocol::sql::lexer::{Token, has_name, spanned, tokenize};
+use publication_protocol::sql::parse::TableName;
+use publication_protocol::sql::quoting::literal;
+use serde::Deserialize;
+use std::collections::BTreeSet;
+
+/// The table functions that read tables which the server does not list for the query.
+const FUNCTIONS: [&str; 5] = ["merge", "cluster", "clusterAllReplicas", "remote", "remoteSecure"];
+
+/// A row of `system.tables`.
+#[derive(Deserialize)]
+pub(super) struct Table {
+    pub database: String,
+    pub name: String,
+    pub engine: String,
+    pub engine_full: String,
+    pub as_select: String,
+    uuid: String,
+    /// Empty unless it is a materialized view.
+    view_definition: String,
+}
+
+impl Table {
+    pub(super) async fn all(session: &Session, condition: &str) -> Result<Vec<Self>> {
+        let sql = format!(
+            "SELECT database, name, engine, engine_full, as_select, uuid, \
+             if(engine = 'MaterializedView', create_table_query, '') AS view_definition FROM system.tables WHERE {condition}"
+        );
+        session.rows(&sql, &[]).await
+    }
+
+    pub(super) fn full_name(&self) -> TableName {
+        TableName { database: self.database.clone(), table: self.name.clone() }
+    }
+
+    /// The tables whose rows a Merge table, a Buffer table or a materialized view shows, as far as the user sees them.
+    pub(super) async fn behind(&self, session: &Session) -> Result<Vec<Self>> {
+        let engine = Engine::parse(&self.engine_full);
+        let stores = match self.engine.as_str() {
+            "Merge" => return merged(session, &engine, &self.database).await,
+            "Buffer" => Vec::from_iter(engine.text(0).zip(engine.text(1))),
+            _ => self.stores_of_view(),
+        };
+        Self::named(session, stores).await
+    }
+
+    /// The table after `TO`, or else the names that an inner table can have.
+    fn stores_of_view(&self) -> Vec<(String, String)> {
+        let tokens = tokenize(&self.view_definition).unwrap_or_default();
+        let head = tokens.split(|token| *token == Token::Symbol('(')).next().unwrap_or_default();
+        let to = head.windows(4).find(|four| four[0] == Token::Word("TO".to_owned()));
+        match to.and_then(|four| qualified(&four[1..])) {
+            Some(name) => vec![name],
+            None => [format!(".inner_id.{}", self.uuid), format!(".inner.{}", self.name)]
+                .map(|inner| (self.database.clone(), inner))
+                .into(),
+        }
+    }
+
+    /// Each name is a database and a table.
+    async fn named(session: &Session, names: Vec<(String, String)>) -> Result<Vec<Self>> {
+        let condition = |(database, table): &(String, String)| {
+            format!("(database = {} AND name = {})", literal(database), literal(table))
+        };
+        let conditions: BTreeSet<String> = names.iter().map(condition).collect();
+        match conditions.is_empty() {
+            true => Ok(Vec::new()),
+            false => Self::all(session, &Vec::from_iter(conditions).join(" OR ")).await,
+        }
+    }
+}
+
+/// The tables that one SELECT names, as the server resolves them, and its calls of [`FUNCTIONS`].
+pub(super) async fn read_by(
+    session: &Session,
+    target: &Target,
+    select: &str,
+) -> Result<(Vec<Table>, Vec<Engine>)> {
+    let tree =
+        explain(session, target, &format!("QUERY TREE {select}"), &[("allow_experimental_analyzer", "1")])
+            .await;
+    let tree = match tree {
+        // A view with parameters has no tree, nor has a query that only the old analyzer accepts.
+        Err(Error::Refused(_)) => return Ok((mentioned(session, target, select).await?, calls(select))),
+        tree => tree?,
+    };
+    let values = |node: &'static str, field: &'static str| {
+        let values = tree.iter().filter_map(move |line| Some(line.strip_prefix(node)?.split_once(field)?.1));
+        values.map(|value| value.split_once(", final: ").map_or(value, |(value, _)| value))
+    };
+    // Names are not quoted, so any dot may end that of the database.
+    let splits = values("TABLE id: ", ", table_name: ").flat_map(|name| {
+        name.match_indices('.').map(|(at, _)| (name[..at].to_owned(), name[at + 1..].to_owned()))
+    });
+    let mut calls = calls(select);
+    calls.retain(|call| values("TABLE_FUNCTION id: ", ", table_function_name: ").any(|it| it == call.name));
+    Ok((Table::named(session, splits.collect()).await?, calls))
+}
+
+/// Every table whose name is a word of the text.
+async fn mentioned(session: &Session, target: &Target, select: &str) -> Result<Vec<Table>> {
+    let mut databases = session.names("SELECT name FROM system.databases").await?;
+    databases.retain(|database| has_name(select, database));
+    let list = Vec::from_iter(databases.iter().chain([&target.database]).map(|it| literal(it))).join(", ");
+    let mut tables = Table::all(session, &format!("database IN ({list})")).await?;
+    tables.retain(|table| has_name(select, &table.name));
+    Ok(tables)
+}
+
+/// A table function has the form of an engine.
+fn calls(select: &str) -> Vec<Engine> {
+    let call = |pair: &[(Token, std::ops::Range<usize>)]| match pair {
+        [(Token::Word(name), _), (Token::Symbol('('), bracket)] if FUNCTIONS.contains(&name.as_str()) => {
+            Some(Engine::parse(&format!("{name}{}", &select[bracket.start..])))
+        }
+        _ => None,
+    };
+    spanned(select).windows(2).filter_map(call).collect()
+}
+
+/// The tables that a Merge table or `merge()` reads. An argument that is not a constant may mean any name.
+pub(super) async fn merged(session: &Session, merge: &Engine, own_database: &str) -> Result<Vec<Table>> {
+    let matches = |column: &str, pattern: Option<String>| {
+        format!("match({column}, {})", literal(&pattern.unwrap_or_default()))
+    };
+    let is = |database: &str| format!("database = {}", literal(database));
+    let databases = match (merge.arguments.as_slice(), merge.text(0)) {
+        ([first, _], None) if !first.starts_with("currentDatabase") => {
+            matches("database", Engine::parse(first).text(0))
+        }
+        ([_, _], Some(database)) if !database.is_empty() => is(&database),
+        _ => is(own_database),
+    };
+    let names = matches("name", merge.text(merge.arguments.len().saturating_sub(1)));
+    Table::all(session, &format!("{databases} AND {names}")).await
+}
+
+/// The cluster and the local table of a Distributed table or of `cluster()`, unless they are not constants.
+pub(super) fn distributed(engine: &Engine) -> Option<(String, TableName)> {
+    if engine.name != "Distributed" && !engine.name.starts_with("cluster") {
+        return None;
+    }
+    let (database, table) = match engine.text(1) {
+        Some(database) => (database, engine.text(2)?),
+        None => qualified(&tokenize(engine.arguments.get(1)?)?)?,
+    };
+    Some((engine.text(0)?, TableName { database, table })).filter(|(_, it)| !it.database.is_empty())
+}
+
+/// The two names of `database.table`.
+fn qualified(tokens: &[Token]) -> Option<(String, String)> {
+    use Token::{Quoted, Symbol, Word};
+    match tokens {
+        [Word(database) | Quoted(database), Symbol('.'), Word(table) | Quoted(table)] => {
+            Some((database.clone(), table.clone()))
+        }
+        _ => None,
+    }
+}
