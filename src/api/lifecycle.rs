@@ -99,7 +99,8 @@ impl ClusterPublication {
 impl super::ExtendedPublication {
     /// Y-3: whether it belongs to a rebuild that is running, for which other changes of the target wait.
     pub(crate) fn is_rebuilding(&self) -> bool {
-        self.additions().rebuild.is_some() && !self.is_finished() && !self.is_deleted()
+        let has_swapped = self.status.as_ref().is_some_and(|status| status.is_in(Phase::Completed));
+        self.additions().rebuild.is_some() && !self.is_finished() && !self.is_deleted() && !has_swapped
     }
 
     /// Whether it has failed and left its candidate unused. After a statement, and in a rollback, the candidate's name may hold

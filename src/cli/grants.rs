@@ -78,7 +78,7 @@ const NOT_ALWAYS_NEEDED: [(&str, Rule, &str); 2] = [
     (
         "SYSTEM RELOAD DICTIONARY",
         Rule::N9,
-        "the operator reloads the dictionaries that read a published table; without it, it only warns",
+        "the operator reloads the dictionaries that read a published table; without it, a publication waits until they have reloaded",
     ),
     (
         "SHOW COLUMNS",

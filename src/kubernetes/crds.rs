@@ -19,13 +19,11 @@ pub(crate) async fn wait_until_current(client: &Client) {
     let mut logged = Vec::new();
     loop {
         match served_schemas(client).await {
-            Ok(None) => {
-                tracing::warn!(
-                    "The CRDs were not checked: the operator cannot read /openapi/v3 of the API server."
-                );
-                return;
-            }
-            Ok(Some(document)) => {
+            Err(kube::Error::Api(status)) if matches!(status.code, 403 | 404) => tracing::error!(
+                "The operator cannot check the CRDs, so it is not ready. Allow its service account `get` on the \
+                 nonResourceURLs /openapi/v3 and /openapi/v3/*, as the ClusterRole system:discovery does."
+            ),
+            Ok(document) => {
                 let missing = missing_from(&document);
                 if missing.is_empty() {
                     return;
@@ -46,22 +44,18 @@ pub(crate) async fn wait_until_current(client: &Client) {
     }
 }
 
-/// The OpenAPI document of our API group: null if the group is not served, none if OpenAPI is not available to us.
-async fn served_schemas(client: &Client) -> kube::Result<Option<Value>> {
+/// The OpenAPI document of our API group, or null if the group is not served.
+async fn served_schemas(client: &Client) -> kube::Result<Value> {
     let get = async |path: String| {
         let request = http::Request::get(path).body(Vec::new()).map_err(kube::Error::HttpError)?;
         client.request::<Value>(request).await
     };
-    let document = match get(format!("/openapi/v3/apis/{GROUP}/{VERSION}")).await {
+    match get(format!("/openapi/v3/apis/{GROUP}/{VERSION}")).await {
         // The index tells a missing group from a missing OpenAPI service.
         Err(kube::Error::Api(status)) if status.code == 404 => {
             get("/openapi/v3".to_owned()).await.map(|_index| Value::Null)
         }
         document => document,
-    };
-    match document {
-        Err(kube::Error::Api(status)) if matches!(status.code, 403 | 404) => Ok(None),
-        document => document.map(Some),
     }
 }
 
@@ -72,10 +66,6 @@ fn missing_from(document: &Value) -> Vec<String> {
     let crds = api::crds().and_then(serde_json::to_value).unwrap_or_default();
     for crd in crds.as_array().into_iter().flatten() {
         let kind = crd["spec"]["names"]["kind"].as_str().unwrap_or_default();
-        // No publication depends on them.
-        if matches!(kind, "PublicationPlan" | "PublicationPrune" | "TableRebuild") {
-            continue;
-        }
         let is_kind = |schema: &&Value| {
             let names = &schema["x-kubernetes-group-version-kind"][0];
             names["group"] == GROUP && names["kind"] == kind
@@ -132,17 +122,8 @@ mod tests {
     }
 
     #[test]
-    fn without_crds_every_needed_kind_is_missing() {
-        assert_eq!(
-            missing_from(&Value::Null),
-            [
-                "PublicationCluster",
-                "ClusterPublication",
-                "PublicationVerdict",
-                "PublicationApproval",
-                "PublicationSet",
-                "TablePlacement"
-            ]
-        );
+    fn without_crds_every_kind_is_missing() {
+        let kinds = Vec::from_iter(api::crds().unwrap().into_iter().map(|crd| crd.spec.names.kind));
+        assert_eq!(missing_from(&Value::Null), kinds);
     }
 }

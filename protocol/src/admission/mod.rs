@@ -33,7 +33,7 @@ use crate::observation::no_generation::no_generation;
 use crate::record::{Checked, MemberTables};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
-use crate::types::identity::{Names, RowExpectation};
+use crate::types::identity::{Names, RowExpectation, is_inner_table};
 use crate::types::remedies;
 use crate::types::rule::Rule;
 use convergence::{allows_empty_shards, empty_shards};
@@ -131,6 +131,7 @@ pub fn admit_with(
         return Err(judge.findings);
     }
     judge.databases();
+    judge.inner_table();
     let target = judge.target();
     let candidate = judge.candidate(target.as_ref());
     let groups = candidate.as_ref().map_or_else(|| inventory.shards(), Layout::groups);
@@ -229,6 +230,18 @@ impl<'a> Judge<'a> {
             if engine != Some("Atomic") && !is_replicated(self.answer) {
                 self.findings.push(unsuitable_database(&self.names.database, &member, engine));
             }
+        }
+    }
+
+    /// B-7: a view finds its inner table by the UUID, which leaves with the old table. Partitions are replaced in place.
+    fn inner_table(&mut self) {
+        let target = &self.names.target;
+        if is_inner_table(target) && !self.terms.partitions.apply() {
+            let message = format!(
+                "target: {target} is the inner table of a materialized view, which would lose it in the swap, and then fail every insert into its source"
+            );
+            self.findings
+                .push(Rule::B7.blocks(ErrorCode::TargetInvalid, message).remedied(remedies::INNER_TABLE));
         }
     }
 

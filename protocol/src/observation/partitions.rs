@@ -5,6 +5,7 @@ use super::inventory::{Inventory, Member};
 use super::unread::read_failures;
 use crate::sql::parentheses::without_redundant;
 use crate::sql::parse::{fingerprint, table_elements, tokenize};
+use crate::sql::ttl::Ttl;
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -40,6 +41,8 @@ pub struct PartitionAsk {
     /// Whether to read [`MemberPartitions::outdated`].
     #[doc(hidden)]
     pub outdated: bool,
+    /// T-2: whether to read [`MemberPartitions::deadlines`], which scans the columns of the TTLs in the source.
+    pub deadlines: bool,
 }
 
 impl PartitionAsk {
@@ -98,6 +101,8 @@ pub struct PartedTable {
     pub partitions: BTreeMap<String, Parts>,
     /// Digest of its elements and sampling key. Unlike the stored schema digest, it ignores redundant parentheses.
     pub(crate) elements: Option<Digest>,
+    /// The TTLs that delete rows or clear a column.
+    pub(crate) ttls: Vec<Ttl>,
 }
 
 impl PartedTable {
@@ -108,6 +113,12 @@ impl PartedTable {
             let [elements, key] = [elements, key].map(|tokens| fingerprint(&without_redundant(&tokens)));
             Canonical::new("elements").text(&elements).text(&key).digest()
         });
+        self.ttls = Ttl::all_in(create_query);
+    }
+
+    /// The TTLs whose deadline the parts of a source must have.
+    pub fn ttls_with_deadline(&self) -> Vec<&Ttl> {
+        self.ttls.iter().filter(|ttl| ttl.has_deadline()).collect()
     }
 
     /// Whether a merge can combine rows.
@@ -144,6 +155,30 @@ pub(crate) fn unsettled(names: &Names, name: &str, table: &PartedTable, member: 
     };
     let message = format!("{field}: partition {id} of {name} has {what} on {member}");
     Some(Rule::T2.waits(code, message).remedied(remedy))
+}
+
+/// When the first and the last row of a part expire, in seconds since 1970. 0 stands for never.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
+pub struct Expiry {
+    /// The earliest.
+    pub first: i64,
+    /// The latest.
+    pub last: i64,
+}
+
+/// One part of the source under one TTL of the target.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct PartDeadline {
+    /// Its name.
+    pub part: String,
+    /// None for the TTL of the rows.
+    pub column: Option<String>,
+    /// The TTL gives a day, not a time.
+    pub is_date: bool,
+    /// What the TTL gives for the rows.
+    pub due: Expiry,
+    /// What the part stores. None if the server did not list the part.
+    pub stored: Option<Expiry>,
 }
 
 /// What the target's replication log in Keeper still holds.
@@ -186,6 +221,8 @@ pub struct MemberPartitions {
     /// For each listed partition of the target, the lowest block number of its inactive parts that have rows and are still on disk.
     #[doc(hidden)]
     pub outdated: BTreeMap<String, i64>,
+    /// See [`PartitionAsk::deadlines`].
+    pub deadlines: Vec<PartDeadline>,
 }
 
 impl MemberPartitions {

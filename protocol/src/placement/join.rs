@@ -1,6 +1,7 @@
 //! V-2: a wanted member gets a replica under a staging name, and the live name when that has filled.
 
 use super::names::Role;
+use super::reclaim::activity;
 use super::survey::Replica;
 use super::{Found, Proofs, Round, Situation, Survey, blocked, definition};
 use crate::sql::local::Local;
@@ -8,6 +9,8 @@ use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
 use crate::types::rule::Rule;
+
+const VIEW_LAST: &str = "The new copy is filled. Stop the table's writers, and run DETACH TABLE for the view on each replica. When the placement is ready, attach it again, create it on the new holder, and start the writers.";
 
 /// The statements that add an empty replica.
 pub(super) struct Creation {
@@ -117,6 +120,9 @@ fn fill(
     round.filling |= lacks;
     let synced = now.is_synced(replica, name, round);
     if synced && !lacks {
+        if let Err(finding) = skips_no_view(now, replica) {
+            return round.findings.push(finding);
+        }
         let rename = Local::Rename(vec![(subject.table(name), subject.table(subject.live()))]);
         return round.send.push((replica.server().clone(), rename));
     }
@@ -124,4 +130,24 @@ fn fill(
     let hint =
         inactive.map(|(name, _)| format!(", perhaps from the inactive replica {name}")).unwrap_or_default();
     round.progress.push(format!("{} is fetching parts{hint}", now.name(replica)));
+}
+
+/// Inserts reach a holder as soon as it has the live name, and a view can be created there only after that.
+fn skips_no_view(now: &Situation<'_>, joining: &Replica<'_>) -> Result<(), Finding> {
+    let live = now.survey.subject.table(now.survey.subject.live());
+    let shard = now.survey.replicas.iter().filter(|other| other.member.shard == joining.member.shard);
+    for other in shard.filter(|other| other.live.is_some()) {
+        if let Some((_, view)) = activity(now, other)?.triggers.iter().find(|(source, _)| *source == live) {
+            let message = format!(
+                "{}.{} reads from {} on {}, and would miss the inserts into {}",
+                view.database,
+                view.table,
+                live.table,
+                now.name(other),
+                now.name(joining)
+            );
+            return Err(blocked(Rule::V2, message).remedied(VIEW_LAST));
+        }
+    }
+    Ok(())
 }

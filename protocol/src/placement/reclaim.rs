@@ -168,7 +168,10 @@ fn drain(
 }
 
 /// B-2: a server that could not be read is never taken to be idle.
-fn activity<'a>(now: &Situation<'a>, replica: &Replica<'_>) -> Result<&'a MemberActivity, Finding> {
+pub(super) fn activity<'a>(
+    now: &Situation<'a>,
+    replica: &Replica<'_>,
+) -> Result<&'a MemberActivity, Finding> {
     now.activity.members.iter().find(|its| its.server_uuid == *replica.server()).ok_or_else(|| {
         read_failures(&now.activity.failures).unwrap_or_else(|| {
             let message = format!("{} did not list its running inserts; retrying", now.name(replica));

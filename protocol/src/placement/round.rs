@@ -63,12 +63,12 @@ pub(crate) struct Round {
 }
 
 impl<'a> Situation<'a> {
-    /// V-3 needs the writes in flight.
+    /// V-3 needs the writes in flight, and V-2 the views.
     pub(crate) fn needs_activity(survey: &Survey<'_>, aim: &Aim) -> bool {
         survey.replicas.iter().any(|replica| {
             let is_wanted = aim.wanted.contains(replica.server());
             let leaves = aim.reclaim && !is_wanted && replica.live.is_some();
-            leaves || (!replica.spares.is_empty() && (!is_wanted || replica.live.is_some()))
+            leaves || !replica.spares.is_empty()
         })
     }
 

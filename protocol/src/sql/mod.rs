@@ -13,6 +13,7 @@ pub mod quoting;
 pub(crate) mod refreshable;
 pub mod shape;
 pub(crate) mod sharding_key;
+pub mod ttl;
 pub mod values;
 pub mod varying;
 pub mod walk;

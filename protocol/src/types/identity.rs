@@ -31,6 +31,11 @@ pub fn is_beside_target(table: &str, exists: impl Fn(&str) -> bool) -> bool {
         || table.split_once(CANDIDATE_INFIX).is_some_and(|(target, _)| exists(target))
 }
 
+/// Whether the name is that of a table which a materialized view has created for its rows.
+pub(crate) fn is_inner_table(table: &str) -> bool {
+    [".inner_id.", ".inner."].iter().any(|prefix| table.starts_with(prefix))
+}
+
 /// Begins every correlation token, whatever the operation.
 pub const TOKEN_PREFIX: &str = "chpub1";
 

@@ -22,6 +22,12 @@ pub const TARGET_DIFFERS: &str = "If a replica missed a swap, run EXCHANGE TABLE
 /// P-3: the UUIDs of target and candidate are crossed between shards.
 pub const TARGET_UUIDS: &str = "Finish or revert the swap on the shards that differ (`repair` in docs/operations/recovery.md). Do not drop the table on any replica: readers use it.";
 
+/// B-7: the target belongs to a materialized view.
+pub(crate) const INNER_TABLE: &str = "Publish partitions of it instead. Or stop the writers of the view's source, copy its rows into a table of your own, create the view again with TO that table, and use that table as the target.";
+
+/// N-9: the swap is done, and a dictionary has not followed it.
+pub const STALE_DICTIONARY: &str = "Remove the cause, which last_exception in system.dictionaries names, or run the statement yourself. The operator keeps trying, and succeeds once the dictionary has reloaded. Deleting this object ends the wait, and leaves the new rows live.";
+
 /// B-7: the candidate has the target's earlier structure.
 pub(crate) const TARGET_ALTERED: &str = "Delete this publication, drop its candidate, and run `publish` again with a query that fits the new structure.";
 

@@ -294,6 +294,17 @@ fn a_copy_with_a_view_a_detached_part_or_no_place_in_keeper_is_kept_and_holds_up
     settled(&world, &pinned(&[0], true), &[0]);
 }
 
+// proves: V-2
+#[test]
+fn a_new_holder_takes_no_inserts_that_a_view_would_miss() {
+    let world = on(&[0]);
+    world.lock().all[0].read = true;
+    says(&run(&world, &pinned(&[0, 1], true)), ErrorCode::PlacementBlocked, "would miss the inserts into h2");
+    assert_eq!(world.lock().serving(), [0]);
+    world.lock().all[0].read = false;
+    settled(&world, &pinned(&[0, 1], true), &[0, 1]);
+}
+
 // proves: V-3
 #[test]
 fn a_copy_is_kept_while_a_view_is_hidden() {

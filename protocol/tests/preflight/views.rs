@@ -197,7 +197,7 @@ fn a_pattern_that_matches_our_names_is_refused_with_one_that_does_not() {
     for arguments in ["'db', '^t$'", "'db2', '^t'", "REGEXP('^x'), '^t'", "'db', '^u'"] {
         assert_eq!(merge(arguments), [], "{arguments}");
     }
-    assert_eq!(one(merge("'db', concat('^', 't')")).severity, Severity::Warn);
+    assert_eq!(one(merge("'db', concat('^', 't')")).severity, Severity::Block);
 }
 
 // proves: N-9

@@ -9,21 +9,22 @@ use crate::clickhouse::transport::{Answer, Endpoint};
 use crate::clickhouse::{catalog::preflight::definition, sql::aftermath as sql};
 use futures::future::join_all;
 use futures::join;
-use publication_protocol::admission::preflight::ConfiguredDictionary;
-use publication_protocol::admission::preflight::aftermath::readers_of;
+use publication_protocol::admission::preflight::aftermath::{Load, Need, readers_of};
 use publication_protocol::admission::preflight::drop_limit::{RetainedSize, RetainedSizes};
+use publication_protocol::admission::preflight::{ConfiguredDictionary, Definition};
+use publication_protocol::admission::read_failure;
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::identifier;
 use publication_protocol::types::code::ErrorCode;
-use publication_protocol::types::finding::Finding;
+use publication_protocol::types::finding::{Finding, Severity};
 use publication_protocol::types::rule::Rule;
 use publication_protocol::types::server_error::ACCESS_DENIED;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// How long success waits for one dictionary.
+/// How long a pass waits for one dictionary. The server goes on loading it.
 const RELOAD_WAIT: Duration = Duration::from_secs(60);
 
 /// [`sql::loaded_dictionaries`]
@@ -33,6 +34,22 @@ struct DictionaryRow {
     name: String,
     id: String,
     source: String,
+    status: String,
+    has_failed: u8,
+    began_seconds_ago: u64,
+    ended_seconds_ago: u64,
+}
+
+impl DictionaryRow {
+    fn load(&self, definition: Option<&Definition>) -> Load {
+        Load {
+            began_seconds_ago: self.began_seconds_ago,
+            is_running: self.status.ends_with("LOADING"),
+            has_failed: self.has_failed != 0,
+            is_incremental: definition
+                .is_some_and(|it| it.create_query.to_uppercase().contains("UPDATE_FIELD")),
+        }
+    }
 }
 
 rows! {
@@ -53,11 +70,13 @@ rows! {
     }
 }
 
-/// What is left for a person to do, as warnings. Each names every endpoint that it concerns.
+/// What is left to do, with the endpoints that each finding concerns. Those about a dictionary with old rows are no warnings.
+/// Every replica had the target's present rows `changed_seconds_ago`.
 pub(crate) async fn settle(
     connection: &Connection,
     target: &TableName,
     retained: Option<&str>,
+    changed_seconds_ago: u64,
 ) -> Vec<Finding> {
     let each = connection.endpoints().iter().map(|endpoint| async move {
         let uncovered = async {
@@ -70,19 +89,24 @@ pub(crate) async fn settle(
             };
             policies(connection, endpoint, target, retained).await.unwrap_or_else(unread)
         };
-        let (mut left, reloaded) = join!(uncovered, reload(connection, endpoint, target));
-        let unread = |_| vec!["dictionaries could not be listed; run SYSTEM RELOAD DICTIONARIES".to_owned()];
-        left.extend(reloaded.unwrap_or_else(unread));
+        let (uncovered, reloaded) =
+            join!(uncovered, reload(connection, endpoint, target, changed_seconds_ago));
+        let mut left = reloaded.unwrap_or_else(|failure| {
+            let why = read_failure(endpoint.label(), failure);
+            vec![(why.severity, format!("dictionaries could not be listed: {}", why.message))]
+        });
+        left.extend(uncovered.into_iter().map(|text| (Severity::Warn, text)));
         left
     });
-    let mut found: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+    let mut found: BTreeMap<(Severity, String), Vec<&str>> = BTreeMap::new();
     for (endpoint, left) in connection.endpoints().iter().zip(join_all(each).await) {
-        left.into_iter().for_each(|text| found.entry(text).or_default().push(endpoint.label()));
+        left.into_iter().for_each(|one| found.entry(one).or_default().push(endpoint.label()));
     }
-    let warning = |(text, on): (String, Vec<&str>)| {
-        Rule::N9.warns(ErrorCode::DependentsPresent, format!("dependents: {text} (on {})", on.join(", ")))
+    let finding = |((severity, text), on): ((Severity, String), Vec<&str>)| {
+        let message = format!("dependents: {text} (on {})", on.join(", "));
+        Finding::new(severity, ErrorCode::DependentsPresent, Rule::N9.id(), message)
     };
-    found.into_iter().map(warning).collect()
+    found.into_iter().map(finding).collect()
 }
 
 /// One after the other, because a dictionary may read another.
@@ -90,7 +114,8 @@ async fn reload(
     connection: &Connection,
     endpoint: &Endpoint,
     target: &TableName,
-) -> Result<Vec<String>, ReadFailure> {
+    changed_seconds_ago: u64,
+) -> Result<Vec<(Severity, String)>, ReadFailure> {
     let mut stack = Stack::read(connection, endpoint, &[sql::loaded_dictionaries()]).await?;
     let (loaded,): (Vec<DictionaryRow>,) = stack.rows()?.pop().ok_or(ReadFailure::Malformed)?;
     if loaded.is_empty() {
@@ -103,26 +128,48 @@ async fn reload(
     let configured: Vec<_> = configured
         .map(|row| ConfiguredDictionary { name: row.name.clone(), source: row.source.clone() })
         .collect();
+    let readers = readers_of(target, &definitions, &configured);
+    let mut changed = BTreeMap::from_iter(readers.iter().map(|name| (name, changed_seconds_ago)));
     let mut left = Vec::new();
-    for name in readers_of(target, &definitions, &configured) {
+    for name in &readers {
         let Some(row) = loaded.iter().find(|row| row.database == name.database && row.name == name.table)
         else {
             continue;
         };
-        let statement = sql::reload(&name, &row.id);
-        let why =
-            match connection.one_shot(endpoint, &statement, Vec::new(), RELOAD_WAIT, None).await.0.answer {
-                Answer::Done { .. } => continue,
-                Answer::Exception(error) if error.code == ACCESS_DENIED => {
-                    "the operator's user lacks a grant (see `grants`)".to_owned()
+        let load = row.load(definitions.iter().find(|it| it.name == *name));
+        let need = load.need(changed.get(name).copied().unwrap_or_default());
+        let ended_seconds_ago = if need == Need::Nothing { row.ended_seconds_ago } else { 0 };
+        for reader in readers_of(name, &definitions, &configured) {
+            changed.get_mut(&reader).into_iter().for_each(|ago| *ago = ended_seconds_ago.min(*ago));
+        }
+        let statement = sql::reload(name, &row.id);
+        let (severity, why) = match need {
+            Need::Nothing => continue,
+            Need::Wait => (Severity::Wait, "it is still loading".to_owned()),
+            Need::Reload => {
+                match connection.one_shot(endpoint, &statement, Vec::new(), RELOAD_WAIT, None).await.0.answer
+                {
+                    Answer::Done { .. } => continue,
+                    Answer::Exception(error) if error.code == ACCESS_DENIED => {
+                        (Severity::Block, "the operator's user lacks a grant (see `grants`)".to_owned())
+                    }
+                    Answer::Exception(error) => {
+                        (Severity::Block, format!("its reload failed with error {}", error.code))
+                    }
+                    Answer::NotSent | Answer::Broken => {
+                        (Severity::Wait, "its reload got no answer in time".to_owned())
+                    }
                 }
-                Answer::Exception(error) => format!("its reload failed with error {}", error.code),
-                Answer::NotSent | Answer::Broken => "its reload got no answer in time".to_owned(),
-            };
-        left.push(format!(
-            "dictionary {} may have old rows, because {why}; run {}",
-            name.table,
-            statement.text()
+            }
+        };
+        // One that has never loaded gives its readers an error, and no old rows.
+        let (severity, state) = match row.status.as_str() {
+            "FAILED" => (Severity::Warn, "is not loaded"),
+            _ => (severity, "may have old rows"),
+        };
+        left.push((
+            severity,
+            format!("dictionary {} {state}, because {why}; run {}", name.table, statement.text()),
         ));
     }
     Ok(left)

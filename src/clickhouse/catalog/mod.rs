@@ -7,6 +7,7 @@ pub(crate) mod checks;
 pub mod checkup;
 mod copies;
 mod creations;
+mod deadlines;
 mod distribution;
 mod first_reads;
 pub(crate) mod leftovers;

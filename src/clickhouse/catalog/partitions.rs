@@ -128,6 +128,11 @@ async fn member(
         (row.unwritable > 0, row.queued_ranges, row.drop_bytes_max);
     (its.running, its.links) = (row.running, row.links);
     its.outdated = row.outdated.into_iter().collect();
+    if ask.deadlines && !its.source.partitions.is_empty() {
+        let source = TableName { database: ask.database.clone(), table: ask.source.clone() };
+        its.deadlines =
+            super::deadlines::read(connection, endpoint, &source, &its.target.ttls_with_deadline()).await?;
+    }
     if let Some(path) = ask.logs.get(&server) {
         its.log = log(connection, endpoint, path, ask).await;
     }

@@ -6,7 +6,8 @@ use publication_protocol::sql::parse::TableName;
 
 /// One row, with the dictionaries that hold rows or are getting them. The others read their source when they are first used.
 pub(in crate::clickhouse) fn loaded_dictionaries() -> Inner {
-    let row = "(database, name, toString(uuid), source)";
+    let row = "(database, name, toString(uuid), source, toString(status), toUInt8(last_exception != ''), \
+         toUInt64(greatest(now() - loading_start_time, 0)), toUInt64(greatest(now() - last_successful_update_time, 0)))";
     Inner(format!("SELECT groupArray({row}) FROM system.dictionaries WHERE status != 'NOT_LOADED'"))
 }
 

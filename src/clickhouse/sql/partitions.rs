@@ -5,6 +5,7 @@ use publication_protocol::admission::partitions::PARTITIONS_MAX;
 use publication_protocol::observation::partitions::PartitionAsk;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::sql::quoting::identifier;
+use publication_protocol::sql::ttl::Ttl;
 
 /// Of `system.columns`: the column can be read, and its type names no time zone.
 const ZONELESS: &str = r"default_kind != 'EPHEMERAL' AND match(type, '^((Nullable|LowCardinality)\\()*DateTime(64\\(\\d+\\))?\\)*$')";
@@ -73,6 +74,30 @@ pub(in crate::clickhouse) fn parts(ask: &PartitionAsk) -> Sql {
          ifNull(coalesce((SELECT toUInt64OrNull(any(value)) FROM system.settings WHERE name = 'max_partition_size_to_drop' AND changed), \
          (SELECT toUInt64OrNull(any(value)) FROM system.server_settings WHERE name = 'max_partition_size_to_drop')), 0) AS drop_bytes_max, \
          {running} AS running, {links} AS links, {outdated} AS outdated"
+    ))
+}
+
+/// T-2: when the rows of each part expire under these TTLs, and then what the parts store. An empty column stands for the rows.
+/// Inactive parts are listed too, because a merge may have replaced one since the scan.
+pub(in crate::clickhouse) fn deadlines(name: &TableName, ttls: &[&Ttl]) -> Sql {
+    let due = |ttl: &&Ttl| {
+        let (column, at) = (literal(ttl.column.as_deref().unwrap_or_default()), &ttl.sql);
+        format!(
+            "(_part, {column}, position(toTypeName(max({at})), 'DateTime') = 0, \
+             toInt64(toDateTime64(minIf({at}, toUInt32({at}) != 0), 0)), toInt64(toDateTime64(max({at}), 0)))"
+        )
+    };
+    let own = format!("database = {} AND table = {}", literal(&name.database), literal(&name.table));
+    let columns = literals(ttls.iter().map(|ttl| ttl.column.as_deref().unwrap_or_default()));
+    Sql(format!(
+        "SELECT CAST((SELECT groupArrayArray(__publication_due) FROM (SELECT [{}] AS __publication_due FROM {} GROUP BY _part)), \
+         'Array(Tuple(String, String, UInt8, Int64, Int64))') AS __publication_scanned, \
+         (SELECT groupArray((name, column, ifNull(toInt64(column_ttl_min), 0), ifNull(toInt64(column_ttl_max), 0))) \
+         FROM system.parts_columns WHERE {own} AND column IN ({columns})) AS __publication_of_columns, \
+         (SELECT groupArray((name, toInt64(delete_ttl_info_min), toInt64(delete_ttl_info_max))) \
+         FROM system.parts WHERE {own}) AS __publication_of_rows",
+        ttls.iter().map(due).collect::<Vec<_>>().join(", "),
+        table(name)
     ))
 }
 

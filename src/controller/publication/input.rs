@@ -83,6 +83,11 @@ impl Input {
         }
     }
 
+    /// Whether the status before this reconcile says so.
+    pub(super) fn is_blocked(&self) -> bool {
+        self.status.outcome == Some(Outcome::Blocked)
+    }
+
     /// Notes whether the object waits for a change of its cluster instead of being blocked by it.
     pub(super) fn among(mut self, shared: &Shared) -> Self {
         let Some(cluster) = shared.caches.clusters.get(&self.cluster) else { return self };

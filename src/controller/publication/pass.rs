@@ -6,7 +6,7 @@ use super::reconcile::Subject;
 use super::resolve::{Operation, Resolved};
 use super::status::phase_time;
 use super::{Context, log};
-use crate::api::Outcome;
+use crate::api;
 use crate::clickhouse::{Authority, Connection, DistributedDdl, MemberCatalog};
 use crate::cluster_access::checks::Runner;
 use crate::cluster_access::credentials::{Asker, connect};
@@ -20,7 +20,7 @@ use publication_protocol::driver::publisher::{Ports, Request, reconcile};
 use publication_protocol::driver::{Conclusion, End, Held, Report, Tracker};
 use publication_protocol::record::rebuild::rebuild_key;
 use publication_protocol::types::code::ErrorCode;
-use publication_protocol::types::finding::Finding;
+use publication_protocol::types::finding::{Finding, Severity};
 use publication_protocol::types::phase::Phase;
 use std::sync::Arc;
 
@@ -84,26 +84,37 @@ async fn attempt(
         request.terms.read_rebuild(owner, names, &read)?;
     }
     let mut conclusion = run_driver(input, ctx, (operation, request), Arc::clone(&connection), tracker).await;
-    settle(input, ctx, &connection, &mut conclusion).await;
+    // The record's history is short, and an object can wait for a dictionary for longer than that lists it.
+    let is_forgotten = conclusion.report.slot.is_none() && conclusion.listed.is_none();
+    if is_forgotten && input.status.is_in(api::Phase::Completed) && conclusion.report.end != End::Halted {
+        conclusion.report = Report::of_nothing(End::Succeeded, Vec::new());
+    }
+    let stale = settle(input, ctx, &connection, &mut conclusion, !input.object.is_deleted()).await;
+    aftermath::withhold_success(&mut conclusion.report, stale, input.is_blocked());
     start_checks(input, ctx, operation, connection, &conclusion);
     Ok(conclusion)
 }
 
-/// N-9.
+/// N-9. Returns the findings that stand against a success. For an object that may not wait, they are warnings like the rest.
 pub(super) async fn settle(
     input: &Input,
     ctx: &Context,
     connection: &Connection,
     conclusion: &mut Conclusion,
-) {
-    let Conclusion { report, extension, .. } = conclusion;
-    if aftermath::is_due(report, input.status.outcome == Some(Outcome::Blocked)) {
-        let (about, spec) = (input.object.stored_ref(), &input.object.spec);
-        let target = (spec.database.as_str(), spec.target.as_str());
-        let left = aftermath::settle(connection, (&ctx.recorder, &about), target, (report, extension)).await;
-        // They come first, because a status cuts long lists.
-        report.warnings.splice(..0, left);
+    may_wait: bool,
+) -> Vec<Finding> {
+    let Conclusion { report, extension, listed, .. } = conclusion;
+    if !aftermath::is_due(report, input.is_blocked()) {
+        return Vec::new();
     }
+    let target = (input.object.spec.database.as_str(), input.object.spec.target.as_str());
+    let record = report.slot.as_ref().map(|slot| &slot.record).or(listed.as_ref().map(|it| &it.record));
+    let left = aftermath::settle(connection, target, (report, extension), record).await;
+    let waits = may_wait && report.end == End::Succeeded;
+    let (stale, rest) = left.into_iter().partition(|finding| waits && finding.severity > Severity::Warn);
+    // They come first, because a status cuts long lists.
+    report.warnings.splice(..0, aftermath::warn(&ctx.recorder, &input.object.stored_ref(), rest).await);
+    stale
 }
 
 /// starts the queries that the pass asked for.

@@ -1,10 +1,10 @@
-//! The controller of `TableRebuild`. It has its own watch, so a missing CRD or RBAC permission stops no other controller.
+//! The controller of `TableRebuild`. It has its own watch, so a missing RBAC permission stops no other controller.
 //! Section Y of the protocol.
 
+mod dictionaries;
 mod ended;
 mod events;
 mod leftovers;
-mod older_crd;
 mod orphan;
 mod progress;
 mod ready;
@@ -42,7 +42,8 @@ struct Context {
     /// The status that this process has written last. The cache may be older.
     shown: PerObject<Option<TableRebuildStatus>>,
     announced: PerObject<events::Announced>,
-    undeclared: PerObject<older_crd::Undeclared>,
+    /// A pass has found the rebuild over, and only its publication has yet to end.
+    is_over: PerObject<bool>,
     rivals: PerObject<rival::Rival>,
 }
 
@@ -63,7 +64,7 @@ pub(super) async fn run(
         memory: PerObject::default(),
         shown: PerObject::default(),
         announced: PerObject::default(),
-        undeclared: PerObject::default(),
+        is_over: PerObject::default(),
         rivals: PerObject::default(),
     });
     let controller = Controller::for_stream(stream, rebuilds)

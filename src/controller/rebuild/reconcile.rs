@@ -1,7 +1,7 @@
 //! One reconcile of a TableRebuild: resolve, run the protocol's pass, and report.
 
 use super::report::Reporter;
-use super::{Context, ended, leftovers, orphan};
+use super::{Context, dictionaries, ended, leftovers, orphan};
 use crate::api::tracking::{is_hook, is_tracked};
 use crate::api::{ConditionType, ExtendedPublication, Outcome, REBUILD_FINALIZER, TableRebuild};
 use crate::clickhouse::rebuild::Servers;
@@ -66,6 +66,9 @@ async fn reconciled(object: &TableRebuild, ctx: &Context) -> kube::Result<Action
     let mut passes_after_stop = 0;
     // A pause is followed to its end even if somebody removes the object by force.
     let report = loop {
+        if ctx.is_over.get(&uid) {
+            break Report::Over;
+        }
         let report = run(object, ctx, &reporter, &mut memory)
             .await
             .unwrap_or_else(|why| Report::Again(UNRESOLVED_MS, Some(why)));
@@ -87,6 +90,8 @@ async fn reconciled(object: &TableRebuild, ctx: &Context) -> kube::Result<Action
     };
     let view = memory.view.clone();
     ctx.memory.set(&uid, memory);
+    ctx.is_over.set(&uid, report == Report::Over);
+    let report = dictionaries::awaited(object, ctx, &view, &report).unwrap_or(report);
     if report == Report::Halted {
         shared.halt();
     }
@@ -147,7 +152,7 @@ fn forget(object: &TableRebuild, ctx: &Context) {
     let uid = object.uid().unwrap_or_default();
     ctx.memory.remove(&uid);
     ctx.announced.remove(&uid);
-    ctx.undeclared.remove(&uid);
+    ctx.is_over.remove(&uid);
     ctx.rivals.remove(&uid);
     ctx.shared.metrics.rebuild_progress.show(&object.metadata, None);
     ctx.shared.metrics.rebuilds.changed(ctx.shown.remove(&uid).as_ref(), None);
@@ -208,7 +213,7 @@ async fn run(
         rebuild::permit((&shared.client, Asker::Operator), (object, &cluster), &mut request, &mut servers)
             .await;
     memory.view.workload.clone_from(&request.workload);
-    let held = permitted.err().or_else(|| {
+    let held = permitted.err().or_else(|| dictionaries::earlier_rebuild(object, ctx)).or_else(|| {
         is_suspended()
             .then(|| Rule::Y7.waits(ErrorCode::ReferenceDenied, "the PublicationCluster is suspended"))
     });
@@ -253,10 +258,11 @@ async fn run(
     })
 }
 
-/// Starts a pass of the rebuild as soon as the cache shows that its publication waits for it.
+/// Starts a pass of the rebuild as soon as the cache shows that its publication waits for it, or has ended.
 pub(in crate::controller) fn wake_if_awaited(publication: &ExtendedPublication, wake: &Wakeups) {
     if let Some(rebuild) = &publication.additions().rebuild
-        && matches!(readiness(Some(publication)), Readiness::Admissible | Readiness::Ready)
+        && (publication.is_finished()
+            || matches!(readiness(Some(publication)), Readiness::Admissible | Readiness::Ready))
     {
         wake.rebuild(ObjectRef::new(&rebuild.name).within(&publication.namespace().unwrap_or_default()));
     }

@@ -6,6 +6,7 @@ use crate::clickhouse::rebuild::Servers;
 use crate::controller::log;
 use crate::environment::{kube_now, now};
 use crate::kubernetes::leader::Pause;
+use crate::kubernetes::writes::write_status;
 use kube::ResourceExt;
 use kube::runtime::reflector::ObjectRef;
 use publication_protocol::driver::rebuild::{Report, View};
@@ -84,9 +85,7 @@ impl<'a> Reporter<'a> {
                     &format!("the rebuild is in phase {}", new.phase.unwrap_or_default()),
                 );
             }
-            let mut undeclared = self.ctx.undeclared.get(&uid);
-            undeclared.write(&shared.client, self.object, &new).await?;
-            self.ctx.undeclared.set(&uid, undeclared);
+            write_status(&shared.client, self.object, &new, None).await?;
         }
         self.ctx.announced.update(&uid, |announced| {
             let news = announced.news(old.and_then(|it| it.phase), &new, view);

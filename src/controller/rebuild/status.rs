@@ -1,6 +1,6 @@
 //! The status of a TableRebuild, as a pure function of the old one and a pass.
 
-use super::{progress, ready};
+use super::{dictionaries, progress, ready};
 use crate::api::{
     ConditionType, ErrorStatus, MESSAGE_BYTES_MAX, Outcome, REBUILD_CHANGE_BYTES_MAX, REBUILD_CHANGES_MAX,
     REBUILD_COPIES_MAX, REBUILD_WRITERS_MAX, RebuildComparison, RebuildPhase, TableRebuild,
@@ -23,13 +23,15 @@ const WARNINGS_MAX: usize = 16;
 /// A message has room for the mutations of so many shards.
 const SHARDS_NAMED: usize = 8;
 
-fn ending(view: &View) -> Option<&Ending> {
-    view.record.as_ref().filter(|record| record.stage == Stage::Ended)?.ending.as_ref()
+/// None while a rebuild that has switched waits for its publication (N-9).
+fn ending<'a>(view: &'a View, report: &Report) -> Option<&'a Ending> {
+    let ending = view.record.as_ref().filter(|record| record.stage == Stage::Ended)?.ending.as_ref();
+    ending.filter(|_| !(matches!(report, Report::Again(..)) && dictionaries::has_switched(view)))
 }
 
 /// What the rebuild waits for, or why it has failed.
 pub(super) fn finding(view: &View, report: &Report) -> Option<Finding> {
-    match (ending(view), report) {
+    match (ending(view, report), report) {
         (Some(ending), _) => ending.finding().map(|mut why| {
             if !view.late_mutations.is_empty() {
                 let places = view.late_mutations[..view.late_mutations.len().min(SHARDS_NAMED)].join(", ");
@@ -69,8 +71,8 @@ pub(in crate::controller) fn project(
     // Release 0.1.5 ends such a record as unchanged, and the CRD then refuses its status.
     let has_ignored_the_spec = object.spec.replicate.is_some() && record.is_some_and(|it| !it.replicates);
     let why = finding(view, report).or(has_ignored_the_spec.then(ignored_replicate));
-    let has_ended =
-        ending(view).is_some() || matches!(report, Report::Over | Report::Taken(_) | Report::Refused(_));
+    let has_ended = ending(view, report).is_some()
+        || matches!(report, Report::Over | Report::Taken(_) | Report::Refused(_));
     let phase = match record.map(|record| record.stage) {
         _ if has_ended => RebuildPhase::Completed,
         // The record could not be read.
@@ -80,7 +82,7 @@ pub(in crate::controller) fn project(
             old.phase.unwrap_or_default()
         }
         Some(Stage::Pending) => RebuildPhase::Pending,
-        Some(stage) if stage.may_pause() => RebuildPhase::Switching,
+        Some(stage) if stage.may_pause() || stage == Stage::Ended => RebuildPhase::Switching,
         Some(_) if view.is_proving => RebuildPhase::Verifying,
         Some(Stage::Proved) => RebuildPhase::CaughtUp,
         Some(_) => RebuildPhase::Copying,

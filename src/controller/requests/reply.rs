@@ -77,7 +77,10 @@ pub(super) fn of_object(object: &Requested) -> Reply {
         }
         Some(Outcome::Blocked) | None => {
             let blocked = status.outcome.is_some();
-            if (blocked || object.whole.is_called_off()) && tables.any(ClusterPublicationStatus::holds_slot) {
+            let is_open = |table: &ClusterPublicationStatus| {
+                table.holds_slot() && !table.is_in(crate::api::Phase::Completed)
+            };
+            if (blocked || object.whole.is_called_off()) && tables.any(is_open) {
                 message =
                     format!("the statement may have been sent, so the table may still go live: {message}");
             }

@@ -267,7 +267,8 @@ async fn pass(
     let ended = outcome.written.as_ref().filter(|_| !outcome.report.passed.is_empty());
     if let Some((_, extension)) = ended.filter(|_| aftermath::is_due(&outcome.report, false)) {
         let (about, target) = (cluster.object_ref(&()), (target.0.as_str(), target.1.as_str()));
-        aftermath::settle(connection, (recorder, &about), target, (&outcome.report, extension)).await;
+        let left = aftermath::settle(connection, target, (&outcome.report, extension), None).await;
+        aftermath::warn(recorder, &about, left).await;
     }
     for forgotten in outcome.report.warnings.iter().filter(|warning| warning.is_about(Rule::R5)) {
         tracing::warn!("{}", forgotten.message);

@@ -234,12 +234,16 @@ async fn dictionaries(s: &mut Stage) -> Result<()> {
     have(s, 3).await?;
 
     // A user of an earlier release has no grant.
-    let object = succeeds(s, &s.publication(4)).await?;
+    s.env.publish(&s.publication(4)).await?;
+    let object = s.blocked("DEPENDENTS_PRESENT").await?;
     have(s, 3).await?;
-    says(warnings(&object), &format!("run SYSTEM RELOAD DICTIONARY `{}`.`direct`", s.database))?;
+    let said = condition(&object, "Ready").map_or("", |ready| text(&ready["message"]));
+    says(said, &format!("run SYSTEM RELOAD DICTIONARY `{}`.`direct`", s.database))?;
     let grants = command(s, &["grants", "--cluster", CLUSTER_OBJECT, "-n", PLATFORM], "", 0).await?;
     sql(s, &[grants.lines().find(|line| line.starts_with("GRANT SYSTEM RELOAD")).context(grants.clone())?])
         .await?;
+    s.nudged_until("Succeeded", SOON, |object| object["status"]["outcome"] == "Succeeded").await?;
+    have(s, 4).await?;
 
     // The operator dies after the swap, before any dictionary is reloaded.
     let held = s.env.rule(Rule::new(Fault::HoldAnswer).containing("NOT_LOADED").lasting())?;
@@ -249,7 +253,7 @@ async fn dictionaries(s: &mut Stage) -> Result<()> {
     s.env.operator(0)?.process().kill9().await?;
     held.release();
     held.remove();
-    have(s, 3).await?;
+    have(s, 4).await?;
     s.one_operator().await?;
     let object = s.env.wait_outcome(SPACE, &second.name, "Succeeded", SOON).await?;
     expect(warnings(&object), &warnings(&object).contains("RELOAD"), &false)?;
@@ -268,8 +272,25 @@ async fn dictionaries(s: &mut Stage) -> Result<()> {
     s.env.apply(&set).await?;
     ended(s, &s.database, "Succeeded").await?;
     have(s, 7).await?;
-    sql(s, &[&format!("REVOKE SYSTEM RELOAD DICTIONARY ON *.* FROM {PUBLISHER}")]).await?;
-    says(&roll_back(s, &format!("set/{}", s.database)).await?, "run SYSTEM RELOAD DICTIONARY")
+    roll_back(s, &format!("set/{}", s.database)).await?;
+    have(s, 4).await?;
+
+    // A person's reload counts too.
+    let revoke = format!("REVOKE SYSTEM RELOAD DICTIONARY ON *.* FROM {PUBLISHER}");
+    sql(s, &[&revoke, "DROP DICTIONARY @.chained", "DROP DICTIONARY @.`by.view`"]).await?;
+    partitioned(s, "orders__pub_5", 8, 0).await?;
+    let last = another(s, "orders__pub_5", 8);
+    s.env.publish(&last).await?;
+    s.env.wait_outcome(SPACE, &last.name, "Blocked", SOON).await?;
+    eventually(SOON, "the operator has seen the reload", || async {
+        sql(s, &["SYSTEM RELOAD DICTIONARY @.direct"]).await?;
+        let poke = json!({"metadata": {"annotations": {"e2e/poke": uuid::Uuid::new_v4().to_string()}}});
+        s.env.control_plane.merge_patch(Kind::Publication, SPACE, &last.name, &poke).await?;
+        let status = s.env.publication(SPACE, &last.name).await?["status"].take();
+        Ok(Seen::when(status["outcome"] == "Succeeded", status.to_string()))
+    })
+    .await?;
+    gives(s, "SELECT count() FROM @.direct", "8").await
 }
 
 // proves: B-9, N-9

@@ -2,9 +2,11 @@
 
 pub mod busy;
 mod dependents;
+mod dictionaries;
 pub mod errors;
 mod full_disk;
 mod hidden;
+mod inner_tables;
 pub mod obstacles;
 mod profiles;
 
@@ -24,8 +26,17 @@ use publication_e2e::proxy::Overlay;
 use publication_e2e::{Error, Result};
 use serde_json::{Value, json};
 
-pub const AREA: &[&[Case]] =
-    &[CASES, busy::CASES, dependents::CASES, errors::CASES, full_disk::CASES, hidden::CASES, profiles::CASES];
+pub const AREA: &[&[Case]] = &[
+    CASES,
+    busy::CASES,
+    dependents::CASES,
+    dictionaries::CASES,
+    errors::CASES,
+    full_disk::CASES,
+    hidden::CASES,
+    inner_tables::CASES,
+    profiles::CASES,
+];
 
 const CASES: &[Case] = &[
     case("admission_in_the_way", 2, |s| Box::pin(refusals(s, IN_THE_WAY))).by_default(),

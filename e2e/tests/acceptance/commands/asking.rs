@@ -192,9 +192,9 @@ async fn optional(s: &mut Stage) -> Result<()> {
     expect(&format!("the note in\n{said}"), &said.contains("before the load: it is busy, stopped"), &true)?;
     expect("plans that are left", &plans(s, &desk.space).await?.len(), &0)?;
 
-    s.env.control_plane.kubectl(["delete", "crd", &format!("publicationplans.{GROUP}")]).await?;
     s.one_operator().await?;
     s.env.wait_outcome(&desk.space, "first", "Succeeded", SOON).await?;
+    s.env.control_plane.kubectl(["delete", "crd", &format!("publicationplans.{GROUP}")]).await?;
     desk.run(s, &["--query", &rows(8)], 0, "before the load: the PublicationPlan CRD is not installed")
         .await?;
     expect("rows", &s.env.cluster.counts(&s.database, "orders").await?, &vec![8, 8])

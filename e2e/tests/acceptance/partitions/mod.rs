@@ -4,6 +4,7 @@ mod faults;
 mod preconditions;
 mod sets;
 mod shapes;
+mod ttl;
 mod twins;
 mod versions;
 
@@ -40,6 +41,10 @@ const CASES: &[Case] = &[
         Box::pin(preconditions::patches(s, "MergeTree"))
     }),
     case("partitions_that_the_server_refuses", 2, |s| Box::pin(preconditions::refused_statement(s))),
+    case("partitions_ttl_of_a_candidate", 2, |s| Box::pin(ttl::of_a_candidate(s))),
+    case("partitions_ttl_that_both_tables_have", 2, |s| Box::pin(ttl::of_the_same_ttl(s))),
+    case("partitions_ttl_lengthened_before_a_rollback", 2, |s| Box::pin(ttl::of_a_rollback(s))),
+    case("partitions_ttl_lengthened_before_a_revert", 2, |s| Box::pin(ttl::of_a_revert(s))),
     case("partitions_longest_list", ONE_SERVER, |s| Box::pin(longest_list(s))),
     case("partitions_of_an_unusual_table_are_kept", 2, |s| Box::pin(twins::unusual_tables(s))),
     case("partitions_on_shards", TWO_BY_TWO, |s| Box::pin(shapes::on_shards(s))),

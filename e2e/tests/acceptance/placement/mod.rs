@@ -31,6 +31,7 @@ const CASES: &[Case] = &[
     }),
     case("placement_under_a_distributed_table", 3, |s| Box::pin(under_a_distributed_table(s))),
     case("placement_keeps_what_only_one_replica_has", 3, |s| Box::pin(faults::last_copies(s))).by_default(),
+    case("placement_of_a_table_that_a_view_reads", 3, |s| Box::pin(under_a_view(s))),
     case("placement_of_a_rebuilt_replica", 3, |s| Box::pin(faults::rebuilt(s))),
     case("placement_of_a_lost_holder", 3, |s| Box::pin(faults::lost(s))),
 ];
@@ -130,6 +131,32 @@ impl Stage {
         self.env.cluster.table_with_rows(&self.database, TARGET, ROWS, 0).await?;
         self.allow_placement().await
     }
+}
+
+// proves: V-2
+async fn under_a_view(s: &mut Stage) -> Result<()> {
+    s.cold_table().await?;
+    s.pin(&[0]).await?;
+    s.placed_on(&[0]).await?;
+    let view =
+        "CREATE MATERIALIZED VIEW {db}.seen ENGINE = MergeTree ORDER BY id AS SELECT id FROM {db}.orders";
+    s.on_first(view).await?;
+    s.on_first("INSERT INTO {db}.orders VALUES (1, 'before')").await?;
+    s.pin(&[0, 1]).await?;
+    let is_over = |object: &Value| {
+        object["status"]["error"]["code"] == "PLACEMENT_BLOCKED" || truth(object, "Ready") == Some("True")
+    };
+    let object = s.placement_is(&s.name(), "blocked", is_over).await?;
+    expect("the new holder takes inserts", &s.tables_of(1).await?.contains_key(TARGET), &false)?;
+    let said = text(&object["status"]["error"]["message"]);
+    expect(said, &said.contains("seen reads from orders"), &true)?;
+
+    s.on_first("DETACH TABLE {db}.seen SYNC").await?;
+    s.poke_placement().await?;
+    s.placed_on(&[0, 1]).await?;
+    s.on_first("ATTACH TABLE {db}.seen").await?;
+    s.on_first("INSERT INTO {db}.orders VALUES (2, 'after')").await?;
+    expect("rows of the view", &s.on_first("SELECT count() FROM {db}.seen").await?.as_str(), &"2")
 }
 
 // proves: V-1, V-2, V-3

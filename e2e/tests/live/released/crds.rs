@@ -9,22 +9,44 @@ use serde_json::{Value, json};
 use std::time::Duration;
 
 const WITHIN: Duration = Duration::from_secs(120);
-const FIELD: &str = "evidenceDigest";
 
-async fn remove_status_field(kubernetes: &ControlPlane) {
-    let path = format!("/spec/versions/0/schema/openAPIV3Schema/properties/status/properties/{FIELD}");
-    let patch = json!([{"op": "remove", "path": path}]).to_string();
-    let crd = "crd/clusterpublications.clickhouse.dpone.dev";
-    kubernetes.kubectl(["patch", crd, "--type=json", "--patch", &patch]).await.unwrap();
-    let served = eventually(WITHIN, "the older schema is served", || async {
-        let text =
-            kubernetes.kubectl(["get", "--raw", "/openapi/v3/apis/clickhouse.dpone.dev/v1alpha1"]).await?;
+/// A kind, a path below its schema, and what the log calls that.
+const REMOVED: [(&str, &str, &str); 4] = [
+    ("ClusterPublication", "status/properties/evidenceDigest", "ClusterPublication.status.evidenceDigest"),
+    ("TableRebuild", "spec/properties/where", "TableRebuild.spec.where"),
+    ("TableRebuild", "spec/properties/accept/items/enum/0", "TableRebuild.spec.accept[] = "),
+    ("PublicationPrune", "status/properties/conditions", "PublicationPrune.status.conditions"),
+];
+
+/// Returns when the API server serves the older schema.
+async fn remove(kubernetes: &ControlPlane, kind: &str, path: &str) {
+    let served = async || {
+        let text = kubernetes
+            .kubectl(["get", "--raw", "/openapi/v3/apis/clickhouse.dpone.dev/v1alpha1"])
+            .await
+            .ok()?;
         let document: Value = serde_json::from_str(&text).unwrap();
-        let schema = &document["components"]["schemas"]["dev.dpone.clickhouse.v1alpha1.ClusterPublication"];
-        let status = &schema["properties"]["status"]["properties"];
-        Ok(Seen::when(status.is_object() && status[FIELD].is_null(), "not yet"))
+        document
+            .pointer(&format!("/components/schemas/dev.dpone.clickhouse.v1alpha1.{kind}/properties"))
+            .cloned()
+    };
+    let before = eventually(WITHIN, "the schema is served", || async {
+        Ok(served().await.map_or(Seen::not_yet("not yet"), Seen::Done))
     });
-    served.await.unwrap();
+    let before = before.await.unwrap();
+    let schema = "/spec/versions/0/schema/openAPIV3Schema";
+    // The rules of a spec name its fields.
+    let patch = json!([
+        {"op": "add", "path": format!("{schema}/x-kubernetes-validations"), "value": []},
+        {"op": "add", "path": format!("{schema}/properties/spec/x-kubernetes-validations"), "value": []},
+        {"op": "remove", "path": format!("{schema}/properties/{path}")},
+    ]);
+    let crd = format!("crd/{}s.clickhouse.dpone.dev", kind.to_lowercase());
+    kubernetes.kubectl(["patch", &crd, "--type=json", "--patch", &patch.to_string()]).await.unwrap();
+    let older = eventually(WITHIN, "the older schema is served", || async {
+        Ok(Seen::when(served().await.is_some_and(|now| now != before), "not yet"))
+    });
+    older.await.unwrap();
 }
 
 // proves: O-2
@@ -33,7 +55,9 @@ async fn the_operator_is_ready_only_after_the_current_crds_are_applied() {
     let work = WorkDir::new("released-crds").unwrap();
     let kubernetes = ControlPlane::start(work.path()).await.unwrap();
     let installed = kubernetes.install_chart(ChartInstall::default()).await.unwrap();
-    remove_status_field(&kubernetes).await;
+    for (kind, path, _) in REMOVED {
+        remove(&kubernetes, kind, path).await;
+    }
     let kubeconfig = kubernetes.operator_kubeconfig(&installed).await.unwrap();
     let launch =
         OperatorLaunch::new("operator", kubeconfig).env("POD_NAMESPACE", installed.namespace.clone());
@@ -49,7 +73,9 @@ async fn the_operator_is_ready_only_after_the_current_crds_are_applied() {
         let status = async |path: &str| http::get(operator.address(), path).await.unwrap().0;
         assert_eq!((status("/livez").await, status("/readyz").await), (200, 503));
     };
-    logged(&[&format!("ClusterPublication.status.{FIELD}"), "kubectl apply --server-side"]).await;
+    logged(&["kubectl apply --server-side"]).await;
+    let log = paths::tail(operator.log_path(), 50);
+    assert_eq!(REMOVED.iter().find(|(.., name)| !log.contains(name)), None, "{log}");
     let crds = paths::root().join("crds").display().to_string();
     kubernetes.kubectl(["delete", "-k", &crds]).await.unwrap();
     logged(&["PublicationCluster, ClusterPublication, PublicationVerdict"]).await;

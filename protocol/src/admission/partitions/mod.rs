@@ -1,6 +1,7 @@
 //! The checks that a publication must pass before it replaces partitions of the target. Rules T-1 and T-2.
 
 mod structure;
+pub(crate) mod ttl;
 
 use super::{Admitted, Terms, read_failures};
 use crate::authority::read::AuthorityRead;
@@ -224,12 +225,16 @@ impl<'a> Subject<'a> {
         }) || replicas
             .iter()
             .all(|(_, its)| its.target.elements.is_some_and(|it| Some(it) == its.source.elements));
-        let rest = "the order of the columns, their defaults, codecs or TTLs, or the indices, projections or constraints differ";
+        let rest = "the order of the columns, their defaults or codecs, or the indices, projections or constraints differ";
         // The ids of a twin are the target's own, whatever zone the twin has by now.
         let zone = |its| structure::other_zone(its).filter(|_| self.terms.retention.restores.is_none());
-        let what = (replicas.iter().find_map(|(_, its)| structure::difference(its).or_else(|| zone(its))))
-            .or_else(|| (!same_schema).then(|| rest.to_owned()))?;
         let Names { target, candidate, .. } = self.names;
+        let named = replicas.iter().find_map(|(_, its)| structure::difference(its).or_else(|| zone(its)));
+        let other_ttl = replicas.iter().find_map(|(_, its)| ttl::other_ttl(its, target, candidate));
+        if named.is_none() && other_ttl.is_some() {
+            return other_ttl;
+        }
+        let what = named.or_else(|| (!same_schema).then(|| rest.to_owned()))?;
         let message = format!("candidate: {candidate} does not have the structure of {target}: {what}");
         let remedy = if self.terms.retention.restores.is_some() { ALTER_THE_TWIN } else { SAME_STRUCTURE };
         Some(Rule::T2.blocks(ErrorCode::CandidateInvalid, message).remedied(remedy))

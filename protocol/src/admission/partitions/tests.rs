@@ -164,3 +164,18 @@ fn a_shard_may_lack_a_partition_only_if_the_target_lacks_it_there_too() {
     scene.first().target.partitions.remove("2");
     scene.finds(None);
 }
+
+// proves: T-2
+#[test]
+fn only_ttls_that_delete_must_be_the_same() {
+    let create = |ttl| format!("CREATE TABLE db.t (`at` Date) ENGINE = MergeTree ORDER BY at {ttl}");
+    let refused = Some("does not have the TTL of t");
+    for (ttl, expected) in
+        [("TTL at + 9, at + 1 TO DISK 'cold'", None), ("TTL at + 2", refused), ("", refused)]
+    {
+        let mut scene = Scene::new(1, 1);
+        scene.first().target.define(&create("TTL at + 9"), "");
+        scene.first().source.define(&create(ttl), "");
+        scene.finds(expected);
+    }
+}

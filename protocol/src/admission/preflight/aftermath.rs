@@ -32,6 +32,42 @@ pub fn readers_of(
     all
 }
 
+/// The last load of a dictionary on one server. Its times are whole seconds before the server was asked.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Load {
+    /// When it began.
+    pub began_seconds_ago: u64,
+    /// It has not ended.
+    pub is_running: bool,
+    /// It ended with an error.
+    pub has_failed: bool,
+    /// The dictionary has an `update_field`, so a load that the server began by itself has kept the old rows.
+    pub is_incremental: bool,
+}
+
+/// What a dictionary needs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Need {
+    /// It has the new rows.
+    Nothing,
+    /// It is reading the new rows, and a reload would begin that again.
+    Wait,
+    /// It has old rows, or may have.
+    Reload,
+}
+
+impl Load {
+    /// Only a load that began after the last change of what the dictionary reads counts. Both times are rounded.
+    pub fn need(self, changed_seconds_ago: u64) -> Need {
+        let is_late_enough = self.began_seconds_ago + 1 < changed_seconds_ago && !self.is_incremental;
+        match self {
+            Self { is_running: true, .. } if is_late_enough => Need::Wait,
+            Self { has_failed: false, .. } if is_late_enough => Need::Nothing,
+            _ => Need::Reload,
+        }
+    }
+}
+
 /// Whether this view's query reads the table or the dictionary itself. A text that cannot be read is taken to do so.
 pub(crate) fn reads(view: &Definition, table: &TableName) -> bool {
     Usage::of(view).is_none_or(|usage| usage.reads(table) || usage.looks_up(table))
@@ -63,6 +99,22 @@ mod tests {
         .map(|(name, source)| ConfiguredDictionary { name: name.into(), source: source.into() });
         let readers = readers_of(&table("t"), &[], &configured);
         assert_eq!(Vec::from_iter(readers.iter().map(shown)), ["db.t", ".whole", ".filtered"]);
+    }
+
+    // proves: N-9
+    #[test]
+    fn only_a_whole_load_that_began_after_the_swap_spares_a_reload() {
+        let late = Load { began_seconds_ago: 8, ..Load::default() };
+        for (load, expected) in [
+            (late, Need::Nothing),
+            (Load { is_running: true, has_failed: true, ..late }, Need::Wait),
+            (Load { has_failed: true, ..late }, Need::Reload),
+            (Load { is_incremental: true, ..late }, Need::Reload),
+            (Load { began_seconds_ago: 9, ..late }, Need::Reload),
+            (Load { began_seconds_ago: 11, is_running: true, ..late }, Need::Reload),
+        ] {
+            assert_eq!(load.need(10), expected, "{load:?}");
+        }
     }
 
     #[test]

@@ -28,6 +28,7 @@ const CHANGE_FIRST: &str = "Change or drop the dependent on every replica first,
 const STOP_REFRESH: &str = "Drop the view, or let it write to another table and publish from there. Its next refresh would replace the published rows.";
 const RESTART_CURSOR: &str = "Drop the view first. Afterwards, empty the table that it writes to and create the view again, because its first refresh reads every row.";
 const NARROW_PATTERN: &str = "Recreate it on every replica with a pattern that matches no name with `__` after the target's. Otherwise it reads the candidate and the old table too.";
+const PLAIN_PATTERN: &str = "Recreate it on every replica with its pattern as one plain string, which matches no name with `__` after the target's. Otherwise it may read the candidate and the old table too.";
 const POLICY_WAYS: &str = "Never drop the policy. With RowPolicy accepted it filters the new table, but not the candidate: grant its users single tables, not db.*. Or create it on db.*, or on a candidate that you name and load yourself.";
 
 const NOT_IN_THE_WAY: &str =
@@ -185,7 +186,7 @@ fn of_definition(
         if pattern.is_unreadable(&names.database) {
             found.push((
                 format!("has a pattern that cannot be read, and may match {}__*", names.target),
-                Bar::Told,
+                Bar::Broken(Rule::B9, PLAIN_PATTERN),
             ));
         }
     }

@@ -210,3 +210,20 @@ fn an_extra_replica_of_the_candidate_is_no_obstacle_if_a_surplus_copy_will_be_re
     assert!(!located.resolves(&invalid));
     assert!(!Located::default().resolves(&extra));
 }
+
+// proves: B-7
+#[test]
+fn the_inner_table_of_a_view_is_no_target_of_a_swap() {
+    for (target, is_refused) in [(".inner_id.7", true), (".inner.v", true), (".inner_join", false)] {
+        let names = crate::types::identity::Names { target: target.into(), ..names() };
+        let mut answer = admissible(1);
+        let tables = &mut answer.members[0].tables;
+        tables.insert(target.into(), tables[TARGET].clone());
+        let found = admit_with(&names, ANY_ROWS, false, &Terms::default(), &answer).err();
+        assert_eq!(
+            found.and_then(|it| it[0].remedy),
+            is_refused.then_some(remedies::INNER_TABLE),
+            "{target}"
+        );
+    }
+}

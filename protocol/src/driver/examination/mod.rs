@@ -37,7 +37,7 @@ use crate::types::identity::{Names, ServerUuid};
 
 /// The order of admission. The operator stops at the first step that objects. `plan` goes on, to report everything at once.
 pub(crate) fn admission(publication: &Examination<'_>) -> Examined {
-    let order: [(Topic, Judge); 17] = [
+    let order: [(Topic, Judge); 18] = [
         (Topic::History, steps::history),
         (Topic::Replicas, steps::replicas),
         // A recovering replica seems to lack tables that it has, so its database is judged before them.
@@ -57,6 +57,8 @@ pub(crate) fn admission(publication: &Examination<'_>) -> Examined {
         (Topic::Rebuild, steps::rebuild_proof),
         // Late, so that nobody is asked to approve a candidate that another step refuses.
         (Topic::Checks, steps::checks),
+        // After the checks, because every pass that waits for them would repeat the scan.
+        (Topic::Partitions, steps::deadlines),
         (Topic::Rebuild, steps::rebuild_pause),
     ];
     let mut found = Examined::of(publication.intent.names.clone());

@@ -23,6 +23,8 @@ pub enum Read {
     /// [`ControlTable::read_all`] of another table's key.
     Record(String),
     Partitions(PartitionAsk),
+    /// [`Catalog::partitions`] with the deadlines of the parts.
+    Deadlines(PartitionAsk),
     Layouts(LayoutAsk),
     MisplacedRows(Vec<Scan>),
     Preflight(PreflightAsk),
@@ -39,6 +41,7 @@ pub enum Answer {
     Database(DatabaseAnswer),
     Record(String, AuthorityRead),
     Partitions(PartitionAnswer),
+    Deadlines(PartitionAnswer),
     Layouts(LayoutAnswer),
     MisplacedRows(ScanAnswer),
     Preflight(PreflightAnswer),
@@ -58,6 +61,7 @@ impl Read {
                 Answer::Record(key, read)
             }
             Self::Partitions(ask) => Answer::Partitions(catalog.partitions(&ask).await),
+            Self::Deadlines(ask) => Answer::Deadlines(catalog.partitions(&ask).await),
             Self::Layouts(ask) => Answer::Layouts(catalog.layouts(&ask).await),
             Self::MisplacedRows(scans) => Answer::MisplacedRows(catalog.misplaced_rows(&scans).await),
             Self::Preflight(ask) => Answer::Preflight(catalog.preflight(&ask).await),
@@ -83,6 +87,7 @@ pub struct Facts {
     pub database: Option<DatabaseAnswer>,
     pub preflight: Option<PreflightAnswer>,
     pub(super) partitions: Option<PartitionAnswer>,
+    pub(super) deadlines: Option<PartitionAnswer>,
     pub(super) layouts: Option<LayoutAnswer>,
     pub(crate) creations: Option<Creations>,
     /// The rows may have been counted before the replicas' health was read, so a count may be too low.
@@ -101,6 +106,7 @@ impl Facts {
             Answer::Database(database) => self.database = Some(database),
             Answer::Record(key, read) => drop(self.records.insert(key, read)),
             Answer::Partitions(partitions) => self.partitions = Some(partitions),
+            Answer::Deadlines(deadlines) => self.deadlines = Some(deadlines),
             Answer::Creations(creations) => self.creations = Some(creations),
             Answer::Snapshot(snapshot) => self.snapshot = Some(snapshot),
             Answer::Layouts(layouts) => self.layouts = Some(layouts),

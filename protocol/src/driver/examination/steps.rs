@@ -205,6 +205,25 @@ pub(super) fn partitions(it: &Examination<'_>, found: &mut Examined) -> Result<(
     Ok(())
 }
 
+/// The last check does not repeat this step: it finds the same parts and the same TTL, or releases the record.
+pub(super) fn deadlines(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
+    let Some(admitted) = found.admitted.as_ref().filter(|admitted| admitted.partial.is_some()) else {
+        return Ok(());
+    };
+    let names = &found.names;
+    if it.parts(names)?.members.iter().all(|(_, its)| its.target.ttls_with_deadline().is_empty()) {
+        return Ok(());
+    }
+    let ask =
+        PartitionAsk { zones: false, deadlines: true, ..PartitionAsk::new(names, &it.terms.partitions.list) };
+    let answer = it.facts.deadlines.as_ref().ok_or(Read::Deadlines(ask))?;
+    let groups = answer.by_group(&admitted.inventory, &admitted.groups())?;
+    let mut replicas = groups.iter().flatten();
+    let other =
+        replicas.find_map(|(_, its)| partitions::ttl::other_deadline(its, &names.target, &names.candidate));
+    pass_unless(other.into_iter().collect())
+}
+
 pub(super) fn distribution(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
     let Some(admitted) = &found.admitted else { return Ok(()) };
     let Some(layout) = it.unproved_distribution(&found.names, &admitted.inventory)? else { return Ok(()) };

@@ -15,7 +15,7 @@ use crate::record::{FullSlot, Owner, Placement, Transition};
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
-use crate::types::identity::{CANDIDATE_INFIX, NameError, Names, Random, ServerUuid};
+use crate::types::identity::{CANDIDATE_INFIX, NameError, Names, Random, ServerUuid, is_inner_table};
 use crate::types::rule::Rule;
 
 /// The target's record, if it has one.
@@ -107,6 +107,9 @@ impl Held {
             Ok(_) if target == FACADE_TABLE && control.any(|table| table.database == *database) => {
                 format!("table: {database}.{target} is the control table, which every replica needs")
             }
+            Ok(_) if is_inner_table(target) => format!(
+                "table: {target} is the inner table of a materialized view, which needs it on every replica; give the view a table of its own with TO"
+            ),
             Ok(_) => return Ok(()),
         };
         Err(Rule::V1.blocks(ErrorCode::SpecInvalid, message))

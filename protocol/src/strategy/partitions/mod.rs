@@ -253,6 +253,10 @@ impl<'a> Replacement<'a> {
             ask.links = true;
         }
         ask.outdated = replace::is_replaced(self.partial) && self.has_plain_target();
+        // Only this verdict lets an operation go on after an ALTER of its tables (J-5).
+        let may_be_altered = self.record.payload.verdicts.iter().any(|note| note.decision == "Rebaselined");
+        ask.deadlines =
+            may_be_altered && self.partial.stage == PartialStep::Idle && !replace::is_replaced(self.partial);
         if let PartialStep::Judging(former) = &self.partial.stage {
             ask.former_source = Some(former.clone());
         }

@@ -3,6 +3,7 @@
 use super::evidence::Question;
 use super::{BATCH, BY_HAND, Groups, Replacement, Stop, Write, identity, is_before, lagging};
 use crate::admission::partitions::shown;
+use crate::admission::partitions::ttl::{other_deadline, other_ttl};
 use crate::authority::local::LocalOutcome;
 use crate::observation::inventory::Member;
 use crate::observation::members::MembersAnswer;
@@ -20,6 +21,7 @@ const COVERS_REPLACED_PARTS: (u32, u32) = (26, 6);
 
 const AWAIT_READERS: &str = "The server deletes them when no query reads them any more, and the publication then continues. Do not restart it before that.";
 const REPLACE_AGAIN: &str = "Save any rows that were inserted into that partition since, and run ALTER TABLE … REPLACE PARTITION ID … FROM the table with the new rows on that server. The publication then continues.";
+const TTL_BY_HAND: &str = "Give that table the target's TTL, after MODIFY SETTING materialize_ttl_recalculate_only = 1 on every replica. Then replace the partitions by hand, and end the publication with a verdict: see docs/guides/partitions.md.";
 
 pub(super) fn is_replaced(partial: &Partial) -> bool {
     !partial.groups.iter().any(is_open)
@@ -80,6 +82,7 @@ impl Replacement<'_> {
                 self.has_twin(members, replicas.iter().map(|(member, _)| *member))?;
             }
             executors.push(self.executor(group, replicas, partial.repeats)?);
+            self.follows_the_ttl(group, replicas)?;
         }
         let spreader = executors.iter().position(|executor| self.spreads(members, executor));
         let open = partial.groups.iter_mut().zip(groups).filter(|(next, _)| is_open(next));
@@ -118,6 +121,18 @@ impl Replacement<'_> {
         }
         partial.stage = PartialStep::Replacing;
         Ok(self.write(partial, statements))
+    }
+
+    /// T-2: the target's TTL may have changed since the source was admitted, or since the twin was made.
+    fn follows_the_ttl(&self, group: &Group, replicas: &[Replica<'_>]) -> Result<(), Stop> {
+        let (target, source) = (self.target(), self.source());
+        let mut whole = replicas.iter().filter(|replica| has_source(group, replica));
+        let other = whole.find_map(|(_, its)| {
+            other_ttl(its, target, source).or_else(|| other_deadline(its, target, source))
+        });
+        other.map_or(Ok(()), |finding| {
+            Err(Stop { class: self.failure(), finding: finding.remedied(TTL_BY_HAND) })
+        })
     }
 
     fn lacks_source(&self, member: &Member) -> Stop {

@@ -3,6 +3,7 @@
 use super::{SetInput, status};
 use crate::clickhouse::{Authority, DistributedDdl, MemberCatalog};
 use crate::cluster_access::credentials::connect;
+use crate::controller::aftermath::withhold_success;
 use crate::controller::publication::Context;
 use crate::controller::publication::owners::is_gone;
 use crate::controller::publication::pass::{account_for, hold, last_write, request, settle, start_checks};
@@ -11,6 +12,7 @@ use crate::environment::{System, kube_now, now};
 use crate::kubernetes::writes::apply_status_over;
 use crate::telemetry::metered::Metered;
 use kube::ResourceExt;
+use publication_protocol::driver::End;
 use publication_protocol::driver::ports::{Environment, Owners};
 use publication_protocol::driver::publisher::Ports;
 use publication_protocol::driver::set::{SetConclusion, SetTracker, reconcile};
@@ -88,9 +90,17 @@ async fn attempt(
 
     metrics.scanned(ddl.scans());
     control.judge(|writes| last_write(&conclusion.set.report, writes == conclusion.writes));
+    let whole = &mut conclusion.set.report;
+    let may_wait = !set.whole.object.is_deleted() && !matches!(whole.end, End::Failed | End::Gone);
+    let mut all_stale = Vec::new();
     for ((table, operation), conclusion) in tables().zip(&mut conclusion.tables) {
-        settle(table, ctx, &connection, conclusion).await;
+        let stale = settle(table, ctx, &connection, conclusion, may_wait).await;
+        all_stale.extend(stale.iter().cloned());
+        withhold_success(&mut conclusion.report, stale, table.is_blocked());
         start_checks(table, ctx, operation, Arc::clone(&connection), conclusion);
+    }
+    if whole.end == End::Succeeded {
+        withhold_success(whole, all_stale, set.whole.is_blocked());
     }
     Ok(conclusion)
 }

@@ -149,6 +149,7 @@ pub(crate) fn in_line(status: &ClusterPublicationStatus) -> bool {
     let unready =
         |c: &Condition| c.type_ == ConditionType::CandidateConverged.as_str() && c.status == "False";
     status.outcome.is_none()
+        && !status.is_in(crate::api::Phase::Completed)
         && !status.conditions.iter().any(unready)
         && !super::checks::waits_at_gate(status)
 }
