@@ -14,6 +14,7 @@ pub(crate) mod refreshable;
 pub mod secrets;
 pub mod shape;
 pub(crate) mod sharding_key;
+pub mod ttl;
 pub mod values;
 pub mod varying;
 pub mod walk;
