@@ -37,14 +37,19 @@ impl Target {
         let printed =
             session.names(&format!("SELECT formatQuerySingleLine({}) AS name", literal(&draft))).await;
         let printed = printed.map_err(|error| error.within(&redesign.fields(option)))?;
-        self.beside(&redesign.shape(&printed.concat())?)
+        let mut shape = redesign.shape(&printed.concat())?;
+        shape.keep_deduplication_of(&self.definition.shape()?);
+        self.beside(&shape)
     }
 
     /// The same for a candidate that is like another table of the database.
     pub(crate) async fn redesigned_like(&self, session: &Session, table: &str) -> Result<String> {
         let gone = format!("{}.{table} is gone. Pass its definition as --definition", self.database);
-        let shape =
+        let mut shape =
             Definition::read(session, &self.database, table).await?.ok_or(Error::Refused(gone))?.shape()?;
+        if !shape.is_replicated && self.has_replicas() {
+            shape.keep_deduplication_of(&self.definition.shape()?);
+        }
         let replicated = self.beside(&shape)?;
         // Only an undo takes the replication away, and only while no shard has a second replica.
         Ok(if shape.is_replicated || self.has_replicas() { replicated } else { shape.sql() })
@@ -57,8 +62,6 @@ impl Target {
             ));
         }
         let own = Engine::of_table(&self.definition.engine_full, &self.definition.uuid);
-        let mut shape = shape.clone();
-        shape.keep_deduplication_of(&self.definition.shape()?);
         Ok(shape.sql_beside(&own, self.in_replicated_database))
     }
 

@@ -9,7 +9,7 @@ steps:
         ENGINE = ReplicatedMergeTree('/{db}/target__pub_new', 'r1') PARTITION BY toDate(Time) ORDER BY Time
         TTL toDateTime(Time) + INTERVAL 50 YEAR;
       INSERT INTO target (Time, Body) SELECT toDateTime64(1770000000 + number * 200, 9), hex(number) FROM numbers(1000);
-  - rebuild: {candidate: target__pub_new, dropColumns: [Second], accept: [ChangedColumns]}
+  - rebuild: {candidate: target__pub_new, dropColumns: [Second], accept: [ChangedColumns, LostHistory]}
   - expect: {status: Succeeded}
   - rows:
       of: SELECT * FROM target

@@ -1,4 +1,4 @@
-# The warning has the expression that computes the MATERIALIZED column again.
+# The refusal has the expression that computes the MATERIALIZED column again.
 # proves: Y-1
 steps:
   - sql: |
@@ -6,14 +6,15 @@ steps:
       CREATE TABLE target__pub_new AS target;
       CREATE TABLE target__pub_other AS target;
       INSERT INTO target SELECT number FROM numbers(1000);
-  - rebuild: {candidate: target__pub_new, columns: {person: person + 1}, cutover: Manual}
+  - rebuild: {candidate: target__pub_new, columns: {person: person + 1}}
   - expect:
-      status: CaughtUp
-      warnings: [column bucket keeps, "bucket=arrayMap((", ") -> (person % 16), [CAST((person + 1), 'UInt64')])[1]"]
+      status: Blocked
+      untouched: true
+      error: [bucket would keep, bucket=bucket, "bucket=arrayMap((", ") -> (person % 16), [CAST((person + 1), 'UInt64')])[1]"]
   - rebuild:
       candidate: target__pub_other
       columns: {person: person + 1, bucket: "arrayMap((`person`) -> (person % 16), [CAST((person + 1), 'UInt64')])[1]"}
-  - expect: {status: Succeeded, lacks: [column bucket keeps]}
+  - expect: {status: Succeeded}
   - rows:
       of: SELECT person, bucket FROM target
       equal: SELECT number + 1, (number + 1) % 16 FROM numbers(1000)

@@ -22,6 +22,6 @@ pub enum Risk {
     /// switch.
     UncheckedKeys,
     /// A row that several plain copies of a table have counts once for each of them in the replicated table, or comes back
-    /// although one of them has deleted it.
+    /// although one of them has deleted it. Or a table becomes a MergeTree, which shows the rows that one in another partition has replaced.
     RepeatedRows,
 }

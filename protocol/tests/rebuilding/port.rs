@@ -34,7 +34,7 @@ use publication_protocol::rebuild::table::column::Column;
 use publication_protocol::rebuild::table::side::Structure;
 use publication_protocol::rebuild::variants::backfill::losses::Past;
 use publication_protocol::rebuild::variants::replicate::readers::Configuration;
-use publication_protocol::rebuild::writers::query_log::{Seen, Writer};
+use publication_protocol::rebuild::writers::query_log::{RefusedInserts, Seen, Writer};
 use publication_protocol::rebuild::writers::refresh::Refresh;
 use publication_protocol::rebuild::writers::workload::{Occupant, Scheduler, Traffic};
 use publication_protocol::record::VersionedRow;
@@ -439,7 +439,7 @@ impl QueryLog for Ports {
         Ok(Vec::new())
     }
 
-    async fn refused_inserts(&self, _: u64, _: Option<&str>) -> Result<Vec<(RunningQuery, u64)>, Finding> {
+    async fn refused_inserts(&self, _: u64, _: Option<&str>) -> Result<Vec<RefusedInserts>, Finding> {
         Ok(Vec::new())
     }
 

@@ -226,10 +226,10 @@ pub(crate) enum Cutover {
 
 /// `LostInserts`: writers that get no error lose the rows of the pause. `RepeatedInserts`: a writer's retry may double rows.
 /// `Deduplication`: the new table merges or hides rows that the old one keeps apart. `ChangedColumns`: inserts of the last hour, or a view,
-/// would not fit the new columns. `LostHistory`: a backfill drops keys or lowers totals, `where` leaves rows behind, or `definition` has a new or shorter TTL. `MixedReads`: while the shards of a rebalance
+/// would not fit the new columns. `LostHistory`: a backfill drops keys or lowers totals, `where` leaves rows behind, or the new table has a new or shorter TTL. `MixedReads`: while the shards of a rebalance
 /// switch, a query can count moved rows twice or not at all. `OtherBatches`: a view's totals depend on how rows are split into inserts, and a
 /// backfill splits them differently. `UncheckedKeys`: the rows that arrive after the main copy merge by the new keys without a scan, as those after the switch do.
-/// `RepeatedRows`: with `replicate`, a row that several copies have counts once for each, or comes back although one has deleted it.
+/// `RepeatedRows`: with `replicate`, a row that several copies have counts once for each, or comes back although one has deleted it; or a table that becomes a `MergeTree` shows rows that `FINAL` hid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema, strum::VariantNames)]
 pub(crate) enum RebuildRisk {
     LostInserts,

@@ -181,9 +181,10 @@ fn consequences(object: &TableRebuild) -> Vec<String> {
     let Some(status) = &object.status else { return Vec::new() };
     let mut lines = Vec::from_iter(how_to_lift(object));
     if !status.refused_inserts.is_empty() {
-        let each = Vec::from_iter(
-            status.refused_inserts.iter().map(|(user, count)| format!("{count} of user {user}")),
-        );
+        let each = Vec::from_iter(status.refused_inserts.iter().map(|(user, count)| match user.as_str() {
+            "" => format!("{count} of the server"),
+            user => format!("{count} of user {user}"),
+        }));
         lines.push(format!(
             "Refused inserts: {}. Their rows are missing unless the client has sent them again.",
             each.join(", ")

@@ -101,6 +101,7 @@ pub(super) async fn lift(subject: &Subject<'_>) -> Result<u8, Stop> {
             )));
         }
     }
+    let failure = memory.view.record.as_ref().and_then(Rebuild::failure);
     let ending = memory.view.record.and_then(|record| record.ending);
     let state = match &ending {
         Some(Ending::Switched { old_table, .. }) => {
@@ -113,7 +114,7 @@ pub(super) async fn lift(subject: &Subject<'_>) -> Result<u8, Stop> {
         ),
         None => "Its rebuild continues when an operator runs.".to_owned(),
     };
-    if let Some(why) = ending.as_ref().and_then(Ending::finding) {
+    if let Some(why) = failure {
         note(&format!("warning: {}", why.message));
     }
     let document =

@@ -5,6 +5,7 @@ use crate::clickhouse::stack::Stack;
 use publication_protocol::driver::rebuild::port::Description;
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::rebuild::Both;
+use publication_protocol::rebuild::candidate::redesign::deduplication::WINDOWS;
 use publication_protocol::rebuild::chunks::threads::Allowance;
 use publication_protocol::rebuild::table::column::Column;
 use publication_protocol::rebuild::table::side::{Structure, may_keep_bools};
@@ -23,9 +24,10 @@ pub(super) fn of(
     let both = Both { old: &both.old, new: &both.new };
     let mut known = BTreeMap::from_iter(stack.rows::<(String, String)>()?);
     let ignores_view_errors = known.remove(IGNORES_VIEW_ERRORS).is_none_or(|value| value != "0");
+    let windows = WINDOWS.into_iter().filter_map(|name| known.remove_entry(name)).collect();
     let newer_settings = known.into_keys().collect();
     Ok(Description {
-        profiles: vec![Profile { version: stack.version.clone(), ignores_view_errors }],
+        profiles: vec![Profile { version: stack.version.clone(), ignores_view_errors, windows }],
         structures: both.map(structure),
         others: others.iter().map(structure).collect(),
         aggregates: BTreeSet::new(),

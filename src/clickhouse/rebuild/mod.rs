@@ -45,7 +45,7 @@ use publication_protocol::rebuild::table::column::Column;
 use publication_protocol::rebuild::variants::backfill::losses::Past;
 use publication_protocol::rebuild::variants::replicate::readers::Configuration;
 use publication_protocol::rebuild::variants::replicate::separate::Listed;
-use publication_protocol::rebuild::writers::query_log::{Seen, Writer};
+use publication_protocol::rebuild::writers::query_log::{RefusedInserts, Seen, Writer};
 use publication_protocol::rebuild::writers::refresh::Refresh;
 use publication_protocol::rebuild::writers::workload::{Scheduler, Traffic};
 use publication_protocol::record::VersionedRow;
@@ -323,7 +323,7 @@ impl QueryLog for Servers<'_> {
         &self,
         since_ms: u64,
         workload: Option<&str>,
-    ) -> Result<Vec<(RunningQuery, u64)>, Finding> {
+    ) -> Result<Vec<RefusedInserts>, Finding> {
         let each = self.system.logged(|| logged::refused_inserts(since_ms, workload)).await?;
         Ok(each.into_iter().flatten().flatten().collect())
     }

@@ -58,7 +58,11 @@ pub(super) fn of_method(method: &Method, server: &ServerUuid) -> Vec<(&'static s
     let mut all = Vec::from_iter(NEWER.into_iter().filter(|(name, _)| knows(method, server, name)));
     if method.filter.is_some() {
         // The filter must come first, because a conversion may fail on a row that it excludes.
-        all.extend([("optimize_move_to_prewhere", "0"), ("short_circuit_function_evaluation", "enable")]);
+        all.push(("optimize_move_to_prewhere", "0"));
+    }
+    // A lookup in a branch that a row does not take may miss its key.
+    if method.filter.is_some() || !method.dictionaries.is_empty() {
+        all.push(("short_circuit_function_evaluation", "enable"));
     }
     all
 }

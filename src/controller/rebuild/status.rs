@@ -30,7 +30,7 @@ fn ending(view: &View) -> Option<&Ending> {
 /// What the rebuild waits for, or why it has failed.
 pub(super) fn finding(view: &View, report: &Report) -> Option<Finding> {
     match (ending(view), report) {
-        (Some(ending), _) => ending.finding().map(|mut why| {
+        (Some(_), _) => view.record.as_ref()?.failure().map(|mut why| {
             if !view.late_mutations.is_empty() {
                 let places = view.late_mutations[..view.late_mutations.len().min(SHARDS_NAMED)].join(", ");
                 why.message += &format!("; the new table lacks what system.mutations lists for it {places}");

@@ -68,7 +68,7 @@ async fn load(env: &Environment, table: &str, rows: u64) -> Result<()> {
 async fn create_candidate(env: &Environment, table: &str) -> Result<()> {
     let engine = "ReplicatedMergeTree('/clickhouse/tables/{uuid}/{shard}', '{replica}')";
     let keys = format!(
-        "PARTITION BY toYYYYMM(at) ORDER BY ({OLD_KEY}) SETTINGS replicated_deduplication_window = 0"
+        "PARTITION BY toYYYYMM(at) ORDER BY ({OLD_KEY}) SETTINGS replicated_deduplication_window = 0, replicated_deduplication_window_for_async_inserts = 0"
     );
     env.cluster.create_table(DATABASE, table, &format!("{COLUMNS} ENGINE = {engine} {keys}")).await
 }

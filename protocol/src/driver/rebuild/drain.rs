@@ -15,14 +15,34 @@ use crate::types::rule::Rule;
 const POLL_MS_MAX: u64 = 200;
 
 /// The running writes that can add rows to the target.
-pub(super) async fn writes(run: &Run<'_, impl Tables>, background: &Background) -> Step<Writes> {
-    let mut all = run.port.background_writes(background).await?;
+async fn writes(run: &Run<'_, impl Tables>, background: &Background) -> Step<Writes> {
+    Ok(read(run, background).await?.running)
+}
+
+/// The same, with the asynchronous inserts into the target that wait for their flush.
+pub(super) async fn writes_and_queued_inserts(
+    run: &Run<'_, impl Tables>,
+    background: &Background,
+) -> Step<Writes> {
+    let UnderWay { running, queued } = read(run, background).await?;
+    Ok(&running | &queued)
+}
+
+struct UnderWay {
+    running: Writes,
+    queued: Writes,
+}
+
+async fn read(run: &Run<'_, impl Tables>, background: &Background) -> Step<UnderWay> {
+    let mut all = UnderWay { running: run.port.background_writes(background).await?, queued: Writes::new() };
     let activity = run.port.catalog().activity().await;
     read_failures(&activity.failures).map_or(Ok(()), Err)?;
     let inlets = Inlets::of(SnapshotRequest::of(&run.record.names).target, &activity.members);
     for member in &activity.members {
         let inserts = member.queries.iter().filter(|query| inlets.entered_by(query).is_some());
-        all.extend(inserts.map(|query| (member.server_uuid.clone(), query.id.clone())));
+        all.running.extend(inserts.map(|query| (member.server_uuid.clone(), query.id.clone())));
+        let queued = member.queued.iter().filter(|insert| inlets.is_end(&insert.table));
+        all.queued.extend(queued.map(|insert| (member.server_uuid.clone(), insert.id.clone())));
     }
     Ok(all)
 }

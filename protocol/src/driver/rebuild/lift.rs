@@ -3,15 +3,18 @@
 use super::audit::audit;
 use super::compare::Comparer;
 use super::creation;
-use super::drain::writes;
+use super::drain::writes_and_queued_inserts;
 use super::fate::{Fate, fence};
 use super::opening::Opening;
 use super::port::{Background, RebuildPorts, Statement, Writes};
+use super::query_log::{Refusals, Refused};
+use super::request::Wish;
 use super::restoring::Restoring;
 use super::run::Run;
 use super::settings::{Change, alter, set_rates};
 use super::stop::{POLL_MS, Step, Stop, waits};
 use crate::observation::rebuild::{SnapshotRequest, TableSnapshot};
+use crate::rebuild::risk::Risk;
 use crate::record::rebuild::{Ending, Stage, table_names};
 use crate::sql::marks::Mark;
 use crate::sql::parse::TableName;
@@ -27,14 +30,17 @@ const SWITCHING: &str = "waiting for the publication to switch every replica";
 const PAUSES_KEPT: usize = 16;
 /// The status has room for few warnings.
 const COPIES_NAMED: usize = 5;
+const CLIENTS_NAMED: usize = 8;
 
 /// The end of a pause, or of the whole rebuild.
 pub(super) struct Lifting<'a, 'r, P> {
     pub(super) run: &'a mut Run<'r, P>,
     pub(super) comparer: &'a mut Comparer,
+    /// What the pauses before the last one have refused.
+    pub(super) refused: &'a Refused,
     /// An ALTER that pauses a table may arrive until this time of the monotonic clock.
     pub(super) pauses_until_ms: u64,
-    /// The inserts that were running at the end of the switch, and have not ended yet.
+    /// The inserts that were running or queued at the end of the switch, and have not ended yet.
     pub(super) inserts_at_switch: &'a mut Option<Writes>,
 }
 
@@ -77,12 +83,39 @@ impl<P: RebuildPorts> Lifting<'_, '_, P> {
                 Progress::Waits(_) => self.run.port.sleep(POLL_MS).await,
             }
         }
+        self.note_refused_inserts().await?;
         if self.run.record.stage == Stage::Ended {
             return Ok(());
         }
         self.warn_of_copied_pauses().await?;
         self.run.record.finish_lifting();
         self.run.save().await
+    }
+
+    /// A client that no survey has seen may have lost inserts in the pause. The record names it before the rebuild ends (Y-9).
+    async fn note_refused_inserts(&mut self) -> Step<()> {
+        let Run { port, request, record, view, .. } = &mut *self.run;
+        if record.pauses_ms.is_empty() {
+            return Ok(());
+        }
+        let is_final = record.stage == Stage::Ended;
+        let is_accepted = request.accepted.contains(&Risk::LostInserts);
+        let is_switched = matches!(record.ending, Some(Ending::Switched { .. }));
+        let refusals = match self.refused.until_now(*port, record).await {
+            Ok(refusals) => Some(refusals),
+            // Only a success has to wait for the log. After a pause without a switch, the next read covers this time too.
+            Err(why) if is_switched && !(is_final || is_accepted || request.wish == Wish::Cancel) => {
+                return Err(why.into());
+            }
+            Err(_) => None,
+        };
+        let (by_user, lost) = refusals.map(|Refusals { by_user, lost }| (by_user, lost)).unzip();
+        view.refused_inserts = by_user;
+        if !is_final {
+            let all = std::mem::take(&mut record.lost_inserts).into_iter().chain(lost.unwrap_or_default());
+            record.lost_inserts = all.filter(|_| !is_accepted).take(CLIENTS_NAMED).collect();
+        }
+        Ok(())
     }
 
     async fn stop_copies(&self) -> Step<()> {
@@ -205,9 +238,11 @@ impl<P: RebuildPorts> Lifting<'_, '_, P> {
     }
 
     /// An insert that has found the old table by name may start on it as soon as that is no longer paused. So the audit waits for it.
+    /// It also waits for the asynchronous inserts that are queued for the old table, whose flush fails.
     async fn audit_once_idle(&mut self, snapshot: &TableSnapshot) -> Step<()> {
         let consumers = table_names(&self.run.record.consumers);
-        let running = writes(self.run, &Background { consumers, ..Background::default() }).await?;
+        let running =
+            writes_and_queued_inserts(self.run, &Background { consumers, ..Background::default() }).await?;
         let earlier = self.inserts_at_switch.get_or_insert_with(|| running.clone());
         earlier.retain(|it| running.contains(it));
         if !earlier.is_empty() {

@@ -233,11 +233,8 @@ async fn with_record<P: RebuildPorts>(port: &P, request: &Request, memory: &mut 
             *pauses_until_ms = *run.late_until_ms;
         }
         let (comparer, pauses_until_ms) = (&mut steps.comparer, *pauses_until_ms);
-        Lifting { run: &mut run, comparer, pauses_until_ms, inserts_at_switch }.finish().await?;
-        if !run.record.pauses_ms.is_empty() {
-            // A log that cannot be read must not keep the rebuild from ending.
-            run.view.refused_inserts = steps.refused.until_now(port, &run.record).await.ok();
-        }
+        let refused = &steps.refused;
+        Lifting { run: &mut run, comparer, refused, pauses_until_ms, inserts_at_switch }.finish().await?;
     } else if run.is_unsaved() {
         run.save().await?;
     }

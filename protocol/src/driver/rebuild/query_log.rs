@@ -5,16 +5,17 @@ use super::port::{Logged, QueryLog, Tables};
 use crate::admission::activity::{Inlets, altered};
 use crate::driver::ports::Catalog;
 use crate::observation::rebuild::{SnapshotRequest, TableSnapshot};
+use crate::observation::unread::read_failures;
 use crate::rebuild::changes::{void, void_all};
 use crate::rebuild::method::Method;
-use crate::rebuild::writers::query_log::{Seen, Writer};
+use crate::rebuild::writers::query_log::{RefusedInserts, Seen, Writer};
 use crate::record::rebuild::{Group, Origin, Rebuild};
 use crate::sql::parse::TableName;
 use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
 use futures_util::FutureExt;
 use futures_util::future::join;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A writer counts for this long after its last insert.
 const WRITER_SECONDS: u64 = 3_600;
@@ -112,6 +113,7 @@ impl SurveyedLogs {
                 !it.unwaited,
                 !it.breaks_off,
                 !it.ignores_view_errors,
+                !it.may_repeat(),
                 it.queues_all_shards,
                 !it.workload.is_empty(),
             )
@@ -127,30 +129,71 @@ pub(super) struct Refused {
     pub(super) until_ms: u64,
 }
 
+/// What the pauses have refused.
+#[derive(Debug)]
+pub(super) struct Refusals {
+    pub(super) by_user: BTreeMap<String, u64>,
+    /// The clients that got no error, each with the table that it wrote to.
+    pub(super) lost: BTreeSet<String>,
+}
+
 impl Refused {
     /// Adds those that the pauses have refused since.
     pub(super) async fn until_now(
         &self,
         port: &(impl Tables + QueryLog),
         record: &Rebuild,
-    ) -> Result<BTreeMap<String, u64>, Finding> {
+    ) -> Result<Refusals, Finding> {
         flush(port).await?;
         let workload = record.held.as_ref().map(|it| it.workload.as_str());
-        let refused =
-            port.refused_inserts(self.until_ms.max(record.started_seconds * 1_000), workload).await?;
-        let mut by_user = self.by_user.clone();
+        let since_ms = self.until_ms.max(record.started_seconds * 1_000);
+        let refused = port.refused_inserts(since_ms, workload).await?;
+        let mut all = Refusals { by_user: self.by_user.clone(), lost: BTreeSet::new() };
         if refused.is_empty() {
-            return Ok(by_user);
+            return Ok(all);
         }
-        let inlets =
-            Inlets::of(SnapshotRequest::of(&record.names).target, &port.catalog().activity().await.members);
-        for (query, count) in refused {
-            if inlets.entered_by(&query).is_some() {
-                *by_user.entry(query.user).or_default() += count;
+        let activity = port.catalog().activity().await;
+        read_failures(&activity.failures).map_or(Ok(()), Err)?;
+        let inlets = Inlets::of(SnapshotRequest::of(&record.names).target, &activity.members);
+        for RefusedInserts { query, are_lost, count } in refused {
+            let Some(into) = inlets.entered_by(&query) else { continue };
+            let mut user = query.user;
+            if are_lost {
+                let clients = unaware_clients(port, &inlets, into, since_ms).await?;
+                let clients =
+                    Vec::from_iter(clients.iter().filter(|it| user.is_empty() || it.query.user == user));
+                let lost = |name: String| format!("{name} into {}.{}", into.database, into.table);
+                all.lost.extend(clients.iter().map(|client| lost(client.name())));
+                match clients.first() {
+                    None if user.is_empty() => all.lost.extend([lost("the server".to_owned())]),
+                    None => all.lost.extend([lost(format!("user {user}"))]),
+                    Some(first) if clients.iter().all(|it| it.query.user == first.query.user) => {
+                        user.clone_from(&first.query.user);
+                    }
+                    Some(_) => {}
+                }
             }
+            *all.by_user.entry(user).or_default() += count;
         }
-        Ok(by_user)
+        Ok(all)
     }
+}
+
+/// The clients that have inserted into this table since then, and would get no error. The flush of their inserts does not name them.
+async fn unaware_clients(
+    port: &impl QueryLog,
+    inlets: &Inlets,
+    into: &TableName,
+    since_ms: u64,
+) -> Result<Vec<Writer>, Finding> {
+    let from_seconds = (since_ms / 1_000).saturating_sub(OVERLAP_SECONDS);
+    let writers = port.writers(std::slice::from_ref(into), from_seconds, None).await?;
+    let is_unaware = |writer: &Writer| {
+        (writer.unwaited || writer.ignores_view_errors)
+            && !writer.query.user.is_empty()
+            && inlets.entered_by(&writer.query) == Some(into)
+    };
+    Ok(writers.into_iter().map(|(writer, _)| writer).filter(is_unaware).collect())
 }
 
 /// What a statement may have spoilt. Each includes those before it.

@@ -195,6 +195,9 @@ impl<P: Rows> Reader<'_, P> {
 fn unconverted(Inserted { column, source }: &Inserted, server: &Server, error: QueryError) -> Finding {
     let (name, data_type, server) = (&column.name, &column.data_type, &server.label);
     let why = match error {
+        Code(MISFIT..) if matches!(source, Source::Expression(_)) => format!(
+            "needs a key that its dictionary lacks on {server}; add the key, or say what such rows get with dictGetOrDefault"
+        ),
         Code(MISFIT..) => format!("has a value on {server} that {data_type} would change"),
         Code(CANNOT_INSERT_NULL_IN_ORDINARY_COLUMN) => {
             format!("has a NULL on {server}, which {data_type} cannot store")

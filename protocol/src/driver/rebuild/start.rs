@@ -150,6 +150,7 @@ fn without_tables(request: &Request) -> Rebuild {
         attempts: Attempts { generation: request.generation, pauses: 0 },
         ending: None,
         late_blocks: BTreeMap::new(),
+        lost_inserts: BTreeSet::new(),
         comparison: None,
         compared_ms: None,
         query_log_missing: false,

@@ -48,6 +48,11 @@ impl Inserted {
         self.value() == identifier(&self.column.name)
     }
 
+    /// Whether `spec.columns` gives it anything but its own old value.
+    pub(crate) fn is_computed(&self) -> bool {
+        matches!(&self.source, Source::Expression(value) if bare(value).as_ref() != Some(&self.column.name))
+    }
+
     /// Whether it is a `JSON` column that is copied as it is.
     pub fn is_unchanged_json(&self) -> bool {
         let data_type = &self.column.data_type;
@@ -178,6 +183,28 @@ impl Mapping {
             ));
         }
         Some(bind(expression, values))
+    }
+
+    /// Refuses a MATERIALIZED column that would be copied as it is, although `spec.columns` changes what it was computed from.
+    pub(crate) fn check_materialized(&self) -> Result<(), Finding> {
+        let is_computed = |column: &&Column| self.inserted(&column.name).is_some_and(Inserted::is_computed);
+        let copied = self.inserted.iter().filter(|it| matches!(it.source, Source::Namesake { .. }));
+        for Inserted { column, .. } in copied.filter(|it| it.column.kind == "MATERIALIZED") {
+            let Some(input) = self.new.inputs(&column.default).into_iter().find(is_computed) else {
+                continue;
+            };
+            let name = &column.name;
+            let option = format!("{name}={}", self.on_old(&column.default));
+            let for_a_shell =
+                ['\\', '"', '`', '$'].iter().fold(option, |text, it| text.replace(*it, &format!("\\{it}")));
+            let message = format!(
+                "columns: {name} would keep the values that were computed from the old {}; add it to spec.columns, \
+                 to keep them (--set {name}={name}) or to compute them again (--set \"{for_a_shell}\")",
+                input.name,
+            );
+            return Err(Rule::Y1.blocks(ErrorCode::SpecInvalid, message));
+        }
+        Ok(())
     }
 
     /// Whether an engine argument, such as the version column, is absent in both tables or names the same data in both.

@@ -56,6 +56,13 @@ impl Scan {
         (!sums.is_empty()).then_some(Self::Overflows { identity, sums })
     }
 
+    /// Gives the scan for an old sorting key that has rows in several partitions, or `None` if the new table lacks a column for it.
+    pub(crate) fn of_revived_rows(mapping: &Mapping) -> Option<Self> {
+        let value = |old: &String| Some(Value { old: old.clone(), new: mapping.on_new(old)? });
+        let key = mapping.old.sorting_key.iter().map(value).collect::<Option<_>>()?;
+        Some(Self::Split { key, element: value(&mapping.old.partition_id())? })
+    }
+
     /// Gives the error with which the rebuild fails if this scan finds rows. `listing` is a query with which the user can list their
     /// keys.
     pub(crate) fn finding(
@@ -97,6 +104,9 @@ impl Scan {
                 Vec::from_iter(sums.iter().map(|it| it.column.as_str())).join(", ")
             ),
             Self::Hidden { .. } => format!("the new is_deleted column would hide rows that the target shows; if that is meant, {accept}"),
+            Self::Split { .. } if !mapping.new.merges_rows() => {
+                "a sorting key has rows in several partitions, and a MergeTree would show those that FINAL hides; DELETE the outdated rows, or add RepeatedRows to spec.accept".to_owned()
+            }
             Self::Split { element, .. } => format!(
                 "rows with the same old key differ in {}, so an update or a tombstone would miss its row; leave that out of the new keys",
                 columns_in(mapping, [&element.new])
@@ -276,16 +286,8 @@ impl<'a> Identities<'a> {
                 "later rows with the same new keys will merge, also where the old table would keep them apart".to_owned(),
             );
         }
-        let spans_partitions =
-            |side: &Side| side.partition_key.iter().any(|it| !side.follows_from(it, &side.sorting_key));
         if new.merges_rows() && old.partition_key != new.partition_key && spans_partitions(new) {
             warnings.push("rows merge only within a partition, and the new PARTITION BY can separate the rows of one sorting key".to_owned());
-        }
-        if old.merges_rows() && !new.merges_rows() && spans_partitions(old) {
-            warnings.push(
-                "rows with the same sorting key in different partitions are all kept, as merges keep them"
-                    .to_owned(),
-            );
         }
         warnings
     }
@@ -301,6 +303,18 @@ impl<'a> Identities<'a> {
     fn of_new(&self, expression: &str) -> Value {
         Value { old: self.mapping.on_old(expression), new: expression.to_owned() }
     }
+}
+
+/// Whether rows with the same sorting key can be in different partitions.
+fn spans_partitions(table: &Side) -> bool {
+    table.partition_key.iter().any(|element| !table.follows_from(element, &table.sorting_key))
+}
+
+/// Whether the new table may show a row that FINAL hides in the old one. There a row also replaces or cancels one in another partition,
+/// but a plain MergeTree gets the result of each partition by itself.
+pub(crate) fn may_revive_rows(mapping: &Mapping) -> bool {
+    let Mapping { old, new, .. } = mapping;
+    (old.family == Family::Replacing || old.sign().is_some()) && !new.merges_rows() && spans_partitions(old)
 }
 
 /// Whether a key such as `toYYYYMM(at)` is the same in both tables, although `at` may have become wider.

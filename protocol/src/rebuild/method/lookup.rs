@@ -60,6 +60,8 @@ impl Lookup {
             // The next two lookups infer from the old table what was copied. That fails if its TTL deletes rows that the new table
             // keeps.
             _ if method.criteria.outlives_target => return None,
+            // A copied row with the same new keys confirms nothing in a table that merges no rows.
+            Scan::Split { .. } if !mapping.new.merges_rows() => return None,
             Scan::Split { key, element } => Search::OtherValue { key: key.clone(), element: element.clone() },
             Scan::Uncancelled { key, .. } => {
                 Search::AmongUncancelled { key: key.clone(), scan: scan.clone() }

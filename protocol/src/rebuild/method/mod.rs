@@ -14,7 +14,7 @@ use crate::admission::preflight::versions::line;
 use crate::observation::rebuild::{Both, Table};
 use crate::rebuild::candidate::dictionaries;
 use crate::rebuild::candidate::filter;
-use crate::rebuild::candidate::mapping::{Inserted, Mapping, Source};
+use crate::rebuild::candidate::mapping::{Inserted, Mapping};
 use crate::rebuild::chunks::memory::Writing;
 use crate::rebuild::chunks::sources::{MOVING, prefix_of};
 use crate::rebuild::chunks::unit::Unit;
@@ -25,7 +25,6 @@ use crate::rebuild::table::column::Column;
 use crate::rebuild::table::expression::reads;
 use crate::rebuild::table::side::{Family, Side, Structure};
 use crate::rebuild::writers::Profile;
-use crate::rebuild::writers::inserts::unfilled;
 use crate::record::rebuild::Destination;
 use crate::sql::lexer::quote_dollar_names;
 use crate::sql::parse::TableName;
@@ -90,7 +89,7 @@ pub struct Method {
     pub destination: Destination<Sharding>,
     /// Only the rows that match this condition from `spec.where` are read (Y-18).
     pub filter: Option<String>,
-    pub(crate) dictionaries: BTreeSet<TableName>,
+    pub dictionaries: BTreeSet<TableName>,
     /// How many threads each statement gets. With 0, the user's settings profile decides.
     pub threads: u64,
     pub writing: Writing,
@@ -174,7 +173,6 @@ impl Method {
         }
         let identities = Identities::of(&mapping, terms.deduplicates);
         let split_scans = identities.split_scans();
-        let unfilled = unfilled(&mapping).map(|it| format!("an update can miss its row if it {it}"));
         let unit = if split_scans.is_none() { Unit::Partition } else { Unit::of(&mapping.old) };
         Ok(Self {
             scans: [split_scans.unwrap_or_default(), identities.join_scans()].concat(),
@@ -183,9 +181,7 @@ impl Method {
             warnings: identities
                 .warnings()
                 .into_iter()
-                .chain(unfilled)
                 .chain(in_todays_partition(&mapping))
-                .chain(outdated_columns(&mapping).filter(|_| !terms.runs_views))
                 .chain(empty_key_column(&mapping).filter(|_| !terms.runs_views))
                 .collect(),
             dictionaries: dictionaries::of(&mapping)?,
@@ -447,23 +443,6 @@ fn in_todays_partition(mapping: &Mapping) -> Option<String> {
     Some(format!(
         "the new column {name} gets the time of the copy, so PARTITION BY puts all history into today's partition; give its value in spec.columns (--set {name}=…)"
     ))
-}
-
-/// Warns of each MATERIALIZED column that is copied as it is, although `spec.columns` changes what it was computed from.
-fn outdated_columns(mapping: &Mapping) -> impl Iterator<Item = String> {
-    let is_set = |it: &&Column| {
-        mapping.inserted(&it.name).is_some_and(|it| matches!(it.source, Source::Expression(_)))
-    };
-    let copied = mapping.inserted.iter().filter(|it| matches!(it.source, Source::Namesake { .. }));
-    copied.filter(|it| it.column.kind == "MATERIALIZED").filter_map(move |Inserted { column, .. }| {
-        let input = reads(&column.default, &mapping.new.columns).into_iter().find(is_set)?;
-        let option = format!("{}={}", column.name, mapping.on_old(&column.default));
-        let for_a_shell = ['\\', '"', '`', '$'].iter().fold(option, |text, it| text.replace(*it, &format!("\\{it}")));
-        Some(format!(
-            "column {} keeps the values that were computed from the old {}; to compute it again, add it to spec.columns (--set \"{for_a_shell}\")",
-            column.name, input.name,
-        ))
-    })
 }
 
 /// Warns of a new key column for which nothing gives a value.

@@ -157,6 +157,18 @@ impl Side {
         self.columns.iter().find(|it| it.name == name)
     }
 
+    /// The columns that an expression reads, also through the defaults and aliases of others.
+    pub(crate) fn inputs(&self, expression: &str) -> Vec<&Column> {
+        let (mut found, mut open) = (Vec::new(), reads(expression, &self.columns));
+        while let Some(column) = open.pop() {
+            if !found.contains(&column) {
+                found.push(column);
+                open.extend(reads(&column.default, &self.columns));
+            }
+        }
+        found
+    }
+
     pub fn stored_columns(&self) -> Vec<&Column> {
         self.columns.iter().filter(|it| it.is_stored()).collect()
     }

@@ -21,7 +21,7 @@ use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
 use crate::types::text::printable;
-use inserts::{Insert, forwarded_misfit};
+use inserts::{Insert, forwarded_misfit, unfilled};
 use query_log::Writer;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -47,6 +47,16 @@ impl Writer {
         printable(&self.client, CLIENT_BYTES_MAX)
     }
 
+    /// Names the client and its user.
+    pub(crate) fn name(&self) -> String {
+        let client = if self.client.is_empty() { "the client".to_owned() } else { self.client_name() };
+        format!("{client} of user {}", self.query.user)
+    }
+
+    pub(crate) fn may_repeat(&self) -> bool {
+        self.was_deduplicated || self.asks_for_deduplication
+    }
+
     fn effect(&self, risk: Option<Risk>, text: String) -> Effect {
         Effect { risk, text, client: self.client_name(), last_ms: self.seen.last_ms, could_wait: false }
     }
@@ -66,6 +76,8 @@ impl Writer {
 pub struct Profile {
     pub version: String,
     pub ignores_view_errors: bool,
+    /// The deduplication windows of a table that states none, by the names of their settings.
+    pub windows: BTreeMap<String, String>,
 }
 
 /// What a writer will notice of the rebuild.
@@ -270,16 +282,43 @@ impl<'a> Inflow<'a> {
         effects
     }
 
+    /// Finds the clients that rely on the target to drop their repeated inserts. The new table knows none of the inserts that the old
+    /// one has stored, whether or not the client waits for the switch.
+    pub(crate) fn on_repeats(&self, writers: &[Writer]) -> Vec<Effect> {
+        let effect = |writer: &Writer| {
+            let into = self.inlets.entered_by(&writer.query)?;
+            let ends_deduplication = |table: &TableName| {
+                let is_view = table != into && self.is(table, "MaterializedView");
+                self.is(table, "Buffer") || (is_view && !writer.deduplicates_in_views)
+            };
+            self.inlets
+                .reached_from(into, ends_deduplication)
+                .into_iter()
+                .find(|it| self.inlets.is_end(it))?;
+            let user = if writer.query.user.is_empty() { "the server" } else { &writer.query.user };
+            let sign = if writer.was_deduplicated {
+                "a repeated insert was deduplicated"
+            } else {
+                "it sets insert_deduplication_token or async_insert_deduplicate"
+            };
+            let text = format!(
+                "{user} into {}.{}: {sign}, and an insert that is repeated across the switch is stored twice",
+                into.database, into.table
+            );
+            Some(writer.effect(Some(Risk::RepeatedInserts), text))
+        };
+        // The flush of an asynchronous insert has the settings of its client, which is listed itself.
+        let is_own = |writer: &&Writer| writer.was_deduplicated || !writer.query.user.is_empty();
+        writers.iter().filter(|writer| writer.may_repeat()).filter(is_own).filter_map(effect).collect()
+    }
+
     /// Warns of clients that may fail on the new columns. Whether they do depends on their own code.
     pub(crate) fn doubts(&self, writers: &[Writer], mapping: &Mapping) -> BTreeSet<String> {
         let is_direct = |it: &&Writer| {
             !it.query.user.is_empty()
                 && self.inlets.entered_by(&it.query).is_some_and(|into| self.inlets.is_end(into))
         };
-        let warning = |it: &Writer| {
-            let client = if it.client.is_empty() { "the client".to_owned() } else { it.client_name() };
-            Some(format!("{client} of user {} {}", it.query.user, Insert::logged(it).doubt(mapping)?))
-        };
+        let warning = |it: &Writer| Some(format!("{} {}", it.name(), Insert::logged(it).doubt(mapping)?));
         writers.iter().filter(is_direct).filter_map(warning).collect()
     }
 
@@ -373,6 +412,12 @@ impl<'a> Inflow<'a> {
 fn on_table(table: &Table, risk: Option<Risk>, text: &str) -> Effect {
     let text = format!("{}.{} ({}): {text}", table.name.database, table.name.table, table.engine);
     Effect { risk, text, ..Effect::default() }
+}
+
+/// A new column that decides merges and has no default harms every client, also one that the query log does not show.
+pub(crate) fn on_unseen_clients(mapping: &Mapping) -> Option<Effect> {
+    let text = format!("any client: an update can miss its row if it {}", unfilled(mapping)?);
+    Some(Effect { risk: Some(Risk::ChangedColumns), text, ..Effect::default() })
 }
 
 /// Says what the pause of inserts means for a refreshable view. `leaves_time` is true if a pause fits between two of its refreshes.

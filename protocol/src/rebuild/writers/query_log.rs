@@ -29,8 +29,24 @@ pub struct Writer {
     pub client: String,
     /// The client is a driver of the native protocol, which encodes values in the types that the server names.
     pub is_native_driver: bool,
+    /// A table has dropped one of the inserts as a repeat.
+    pub was_deduplicated: bool,
+    /// The inserts have an `insert_deduplication_token`, or are asynchronous with `async_insert_deduplicate`, whose repeats older
+    /// servers do not log.
+    pub asks_for_deduplication: bool,
+    /// The inserts have `deduplicate_blocks_in_dependent_materialized_views`.
+    pub deduplicates_in_views: bool,
     #[serde(skip)]
     pub seen: Seen,
+}
+
+/// One kind of logged insert that a pause or a switch has refused.
+#[derive(Debug, Clone, PartialEq, Eq, serde::Deserialize)]
+pub struct RefusedInserts {
+    pub query: RunningQuery,
+    /// No client got the error, so nobody sends the rows again.
+    pub are_lost: bool,
+    pub count: u64,
 }
 
 /// When the first and the last insert of a writer were logged.

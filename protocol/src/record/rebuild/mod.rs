@@ -107,6 +107,9 @@ pub struct Rebuild {
     /// After a failed audit: a server of each shard whose old table has late rows, and their first block in each partition.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub late_blocks: BTreeMap<String, Ends>,
+    /// The clients whose inserts a pause has refused without telling them, unless the spec accepts `LostInserts` (Y-9).
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) lost_inserts: BTreeSet<String>,
     /// The tables were equal at the end of the last pause (Y-15).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub comparison: Option<Compared>,
@@ -286,6 +289,24 @@ impl Rebuild {
     /// Whether the record has both tables. Only then does the rebuild have a publication.
     pub fn has_begun(&self) -> bool {
         self.creation.is_none()
+    }
+
+    /// Why a rebuild that has an ending has not succeeded.
+    pub fn failure(&self) -> Option<Finding> {
+        let why = self.ending.as_ref()?.finding();
+        if self.lost_inserts.is_empty() {
+            return why;
+        }
+        let clients = Vec::from_iter(self.lost_inserts.iter().map(String::as_str)).join(", ");
+        let lost = format!(
+            "the pause has refused inserts whose writers got no error, so their rows are lost: {clients}"
+        );
+        Some(match why {
+            Some(why) => Finding { message: format!("{lost}; and {}", why.message), ..why },
+            None => Rule::Y9.blocks(ErrorCode::RowCountMismatch, format!("the table was switched, but {lost}")).remedied(
+                "The new table is live, and has all other rows. Send those inserts again: system.query_log has their times. Before the next rebuild, give such writers wait_for_async_insert = 1 and materialized_views_ignore_errors = 0, or use holdWriters.",
+            ),
+        })
     }
 
     pub(crate) fn begin_copy(&mut self) {

@@ -1,5 +1,6 @@
 //! Builds the SQL with which a rebuild reads `system.query_log` (Y-8, Y-9, Y-12).
 
+use super::IGNORES_VIEW_ERRORS;
 use super::pieces::{among, policies};
 use crate::clickhouse::sql::activity::{HEAD, called};
 use crate::clickhouse::sql::{Inner, Sql, literal, preflight};
@@ -57,6 +58,14 @@ fn mentions(table: &str) -> String {
     format!("position(query, {}) > 0", literal(table.split(['`', '"', '\\']).next().unwrap_or_default()))
 }
 
+fn on(setting: &str) -> String {
+    format!("Settings['{setting}'] IN ('1', 'true')")
+}
+
+fn off(setting: &str) -> String {
+    format!("Settings['{setting}'] IN ('0', 'false')")
+}
+
 /// The rows of the query log from this time on. Its primary key lets the server skip the others.
 fn since(ms: u64) -> String {
     let time = format!("toDateTime({})", ms / 1_000);
@@ -93,14 +102,25 @@ pub(in crate::clickhouse) fn readers_of_all_replicas(target: &str, since_ms: u64
 }
 
 /// The inserts of this time whose text has one of these names, without their values. The flush of an asynchronous insert has no user,
-/// although newer servers log one (Y-9).
+/// although newer servers log one. Nor has an insert that a Distributed table has sent, which is listed only if it was a repeat (Y-9).
 pub(in crate::clickhouse) fn writers(
     tables: &[TableName],
     from_seconds: u64,
     until_seconds: Option<u64>,
 ) -> Inner {
-    let on = |setting: &str| format!("Settings['{setting}'] IN ('1', 'true')");
-    let off = |setting: &str| format!("Settings['{setting}'] IN ('0', 'false')");
+    const IN_VIEWS: &str = "deduplicate_blocks_in_dependent_materialized_views";
+    // The log has only the settings that differ from their default, and this default depends on the version.
+    let in_views = format!(
+        "{} OR (NOT {} AND '1' IN (SELECT default FROM system.settings WHERE name = '{IN_VIEWS}'))",
+        on(IN_VIEWS),
+        off(IN_VIEWS)
+    );
+    let asks = format!(
+        "(Settings['insert_deduplication_token'] != '' AND NOT {}) OR ({} AND {})",
+        off("insert_deduplicate"),
+        on("async_insert"),
+        on("async_insert_deduplicate")
+    );
     // The whole column list is needed, but nothing of what follows it in ever new variants.
     let up_to_rows = format!(
         "replaceRegexpOne({HEAD}, {}, {})",
@@ -112,8 +132,8 @@ pub(in crate::clickhouse) fn writers(
     let names: Vec<String> = tables.iter().map(|name| mentions(&name.table)).collect();
     Inner(format!(
         "SELECT (('', who, place, head, called), toBool(unwaited), toBool(ignores), toBool(queues), toBool(is_strict), zone, workload, toBool(is_limited), toBool(breaks), \
-         toBool(times_out), queries_max, client, toBool(is_driver)), (first, last) \
-         FROM (SELECT min(toUnixTimestamp64Milli(event_time_microseconds) AS at_ms) AS first, max(at_ms) AS last, if(query_kind = 'AsyncInsertFlush', '', toValidUTF8(user)) AS who, \
+         toBool(times_out), queries_max, client, toBool(is_driver), toBool(was_repeat), toBool(asks), toBool(in_views)), (first, last) \
+         FROM (SELECT min(toUnixTimestamp64Milli(event_time_microseconds) AS at_ms) AS first, max(at_ms) AS last, if(query_kind = 'AsyncInsertFlush' OR NOT is_initial_query, '', toValidUTF8(user)) AS who, \
          toValidUTF8(current_database) AS place, toValidUTF8(substring({up_to_rows}, 1, 32768)) AS head, {} AS called, \
          toUInt8({} AND ({} OR query_kind = 'AsyncInsertFlush')) AS unwaited, toUInt8({}) AS ignores, \
          toUInt8({} AND NOT {} AND NOT {}) AS queues, toUInt8({}) AS is_strict, toValidUTF8(toString(Settings['workload'])) AS workload, \
@@ -124,14 +144,16 @@ pub(in crate::clickhouse) fn writers(
          toUInt64OrZero(Settings['max_concurrent_queries_for_all_users'])])) AS queries_max, \
          toValidUTF8(substring(trimBoth(extract(if(interface = 1, client_name, http_user_agent), '^[^(]*')), 1, 200)) AS client, \
          toUInt8(interface = 1 AND client_name != 'ClickHouse client') AS is_driver, \
-         ifNull(nullIf(toString(Settings['session_timezone']), ''), serverTimezone()) AS zone FROM system.query_log WHERE {in_the_time} AND is_initial_query \
+         toUInt8(ProfileEvents['DuplicatedInsertedBlocks'] + ProfileEvents['DuplicatedAsyncInserts'] > 0) AS was_repeat, \
+         toUInt8({asks}) AS asks, toUInt8({in_views}) AS in_views, \
+         ifNull(nullIf(toString(Settings['session_timezone']), ''), serverTimezone()) AS zone FROM system.query_log WHERE {in_the_time} AND (is_initial_query OR was_repeat) \
          AND query_kind IN ('Insert', 'AsyncInsertFlush') AND ({} OR (breaks AND workload != '')) \
-         GROUP BY who, place, head, called, unwaited, ignores, queues, is_strict, zone, workload, is_limited, breaks, times_out, queries_max, client, is_driver \
-         ORDER BY unwaited DESC, breaks DESC, ignores DESC, queues, workload LIMIT 2000)",
+         GROUP BY who, place, head, called, unwaited, ignores, queues, is_strict, zone, workload, is_limited, breaks, times_out, queries_max, client, is_driver, was_repeat, asks, in_views \
+         ORDER BY unwaited DESC, breaks DESC, ignores DESC, was_repeat DESC, asks DESC, queues, workload LIMIT 2000)",
         called(),
         off("wait_for_async_insert"),
         on("async_insert"),
-        on("materialized_views_ignore_errors"),
+        on(IGNORES_VIEW_ERRORS),
         off("prefer_localhost_replica"),
         on("distributed_foreground_insert"),
         on("insert_distributed_sync"),
@@ -140,7 +162,8 @@ pub(in crate::clickhouse) fn writers(
     ))
 }
 
-/// A client that waits for an asynchronous insert has its own row beside that of the flush (Y-9).
+/// Gives the fields of `RefusedInserts`. A client that waits for an asynchronous insert has its own row beside that of the flush. The
+/// refresh of a view has no user. An insert that ignores the errors of views ends well, and only counts the refusal (Y-9).
 pub(in crate::clickhouse) fn refused_inserts(since_ms: u64, workload: Option<&str>) -> Inner {
     let after_waiting = workload.map(|name| {
         format!(
@@ -150,12 +173,15 @@ pub(in crate::clickhouse) fn refused_inserts(since_ms: u64, workload: Option<&st
     });
     Inner(format!(
         "SELECT ('', toValidUTF8(user) AS who, toValidUTF8(current_database) AS place, toValidUTF8(substring({HEAD}, 1, 512)) AS head, \
-         {} AS called), count() FROM system.query_log \
-         WHERE {} AND is_initial_query \
-         AND (query_kind = 'Insert' OR Settings['wait_for_async_insert'] IN ('0', 'false')) \
-         AND (exception_code = {TABLE_UUID_MISMATCH} OR (exception_code = {TOO_MANY_PARTS} AND position(exception, '{}') > 0){}) GROUP BY who, place, head, called",
+         {} AS called), toBool(query_kind = 'AsyncInsertFlush' OR user = '' OR exception_code = 0) AS are_lost, count() FROM system.query_log \
+         WHERE {} AND is_initial_query AND query_kind IN ('Insert', 'AsyncInsertFlush') \
+         AND if(exception_code = 0, {} AND ProfileEvents['RejectedInserts'] > 0, (query_kind = 'Insert' OR {}) \
+         AND (exception_code = {TABLE_UUID_MISMATCH} OR (exception_code = {TOO_MANY_PARTS} AND position(exception, '{}') > 0){})) \
+         GROUP BY who, place, head, called, are_lost",
         called(),
         since(since_ms),
+        on(IGNORES_VIEW_ERRORS),
+        off("wait_for_async_insert"),
         Mark::Pause.setting(),
         after_waiting.unwrap_or_default(),
     ))

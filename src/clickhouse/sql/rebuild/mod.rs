@@ -31,6 +31,7 @@ use pieces::{FOUND, among, pairs};
 use super::{Inner, OWN_DATABASES, Sql, literal, literals, table};
 use publication_protocol::driver::rebuild::port::{Background, NewTable, QUERY_PREFIX};
 use publication_protocol::observation::rebuild::SnapshotRequest;
+use publication_protocol::rebuild::candidate::redesign::deduplication::WINDOWS;
 use publication_protocol::sql::marks::Mark;
 use publication_protocol::sql::parse::TableName;
 
@@ -160,8 +161,8 @@ pub(in crate::clickhouse) fn finished_mutations(name: &TableName) -> Inner {
     ))
 }
 
-/// Columns and keys of all these tables, which of these settings the server has with their values, the settings that decide what a
-/// definition means, the row policies that could apply, and for a backfill the aggregate functions.
+/// Columns and keys of all these tables, which of these settings the server has with their values, its deduplication windows, the settings
+/// that decide what a definition means, the row policies that could apply, and for a backfill the aggregate functions.
 pub(in crate::clickhouse) fn describe(all: &[TableName], settings: &[&str]) -> Vec<Inner> {
     let settings = literals(settings.iter().copied().chain([IGNORES_VIEW_ERRORS]));
     let mut reads = vec![
@@ -173,7 +174,11 @@ pub(in crate::clickhouse) fn describe(all: &[TableName], settings: &[&str]) -> V
             "SELECT database, name, sorting_key, partition_key FROM system.tables WHERE {}",
             among("name", all)
         )),
-        Inner(format!("SELECT name, value FROM system.settings WHERE name IN ({settings})")),
+        Inner(format!(
+            "SELECT name, value FROM (SELECT name, value FROM system.settings WHERE name IN ({settings}) \
+             UNION ALL SELECT name, value FROM system.merge_tree_settings WHERE name IN ({}))",
+            literals(WINDOWS)
+        )),
         super::server_settings::all(),
         policies(all),
     ];

@@ -7,6 +7,7 @@ use super::source::chunk_of;
 use crate::clickhouse::conversion::Conversion;
 use crate::clickhouse::sql::{Sql, identifier, literal, literals, table};
 use publication_protocol::driver::rebuild::port::{Deletion, QUERY_PREFIX};
+use publication_protocol::rebuild::candidate::dictionaries::failing_on_a_missing_key;
 use publication_protocol::rebuild::candidate::mapping::{Inserted, Source};
 use publication_protocol::rebuild::chunks::chunk::Chunk;
 use publication_protocol::rebuild::method::Method;
@@ -37,6 +38,11 @@ pub(in crate::clickhouse) fn copy(method: &Method, chunk: &Chunk, until_seconds:
                 .map(if_copied)
                 .map(|it| format!("NOT throwIf({it}, 'does not fit', toInt32({code}))")),
         );
+        if let Source::Expression(expression) = &column.source
+            && let Some(failing) = failing_on_a_missing_key(expression, code)
+        {
+            guards.push(format!("NOT {}", if_copied(&format!("ignore({failing})"))));
+        }
     }
     guards.extend(method.feed().into_iter().flat_map(|it| it.guards.clone()));
     // An INSERT that has to sort its block can swap two rows of one key, so it gets them sorted.

@@ -39,9 +39,39 @@ pub async fn replication(s: &mut Stage) -> Result<()> {
         s.rebuild_command(&[&["events"], options].concat(), 0, &[words]).await?;
         s.everywhere_gives(ENGINE, engine).await?;
         s.everywhere_gives(SUMS, "100\t4950\t1").await?;
+        for _ in 0..2 {
+            s.on_first("INSERT INTO {db}.events VALUES (100, 1)").await?;
+        }
+        if !engine.contains("Replacing") {
+            let stored = s.on_first("SELECT count() FROM {db}.events WHERE id = 100").await?;
+            expect("the rows of two equal inserts", &stored.as_str(), &"2")?;
+        }
+        s.on_first("ALTER TABLE {db}.events DELETE WHERE id = 100 SETTINGS mutations_sync = 2").await?;
     }
     let replicas = "SELECT total_replicas FROM system.replicas WHERE database = '{db}' AND table = 'events'";
     s.everywhere_gives(replicas, "1").await
+}
+
+// proves: Y-16
+pub async fn shorter_ttl(s: &mut Stage) -> Result<()> {
+    s.allow_rebuilds(|_| {}).await?;
+    s.create(
+        "TABLE",
+        "events",
+        &format!("({COLUMNS}) ENGINE = MergeTree ORDER BY id TTL created + INTERVAL 10 YEAR"),
+    )
+    .await?;
+    s.on_first(
+        "INSERT INTO {db}.events SELECT number, now() - toIntervalHour(24 * number + 12) FROM numbers(1000)",
+    )
+    .await?;
+    let file =
+        format!("CREATE TABLE t ({COLUMNS}) ENGINE = MergeTree ORDER BY id TTL created + INTERVAL 30 DAY");
+    let file = s.env.work.write("shorter.sql", file)?.display().to_string();
+    s.rebuild_command(&["events", "--definition", &file], 1, &["add LostHistory"]).await?;
+    s.everywhere_gives("SELECT count() FROM {db}.events", "1000").await?;
+    s.rebuild_command(&["events", "--definition", &file, "--accept", "LostHistory"], 0, &[]).await?;
+    s.everywhere_gives("SELECT count() FROM {db}.events", "30").await
 }
 
 pub async fn separate_copies(s: &mut Stage) -> Result<()> {

@@ -5,7 +5,7 @@ mod places;
 
 use crate::case::{Case, case};
 use crate::publish::desk::{Desk, PASSWORD, candidates, ends};
-use crate::shapes::{TWO_BY_ONE, TWO_BY_TWO};
+use crate::shapes::{ONE_SERVER, TWO_BY_ONE, TWO_BY_TWO};
 use crate::stage::{SOON, Stage, expect};
 use publication_e2e::error::Context;
 use publication_e2e::manifests::PLATFORM;
@@ -23,6 +23,7 @@ use tokio::process::{Child, Command};
 pub const CASES: &[Case] = &[
     case("rebuild_command_there_and_back", 2, |s| Box::pin(there_and_back(s))),
     case("rebuild_command_cancels_and_lifts", TWO_BY_TWO, |s| Box::pin(cancels_and_lifts(s))),
+    case("rebuild_command_with_a_shorter_ttl", ONE_SERVER, |s| Box::pin(definitions::shorter_ttl(s))),
     case("rebuild_command_makes_a_table_replicated", TWO_BY_ONE, |s| Box::pin(definitions::replication(s))),
     case("rebuild_command_has_a_remedy_for_separate_copies", 2, |s| {
         Box::pin(definitions::separate_copies(s))

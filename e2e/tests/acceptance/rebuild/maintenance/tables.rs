@@ -213,7 +213,10 @@ impl Tables {
             if variant == Variant::Backfill { "account, id, day, expires" } else { "account, id" };
         let (old, mut new) = (define(old, old_partition, old_order), define(new, new_partition, new_order));
         if variant == Variant::Replicate {
-            new.keys = format!("{}, replicated_deduplication_window = 0", old.keys);
+            new.keys = format!(
+                "{}, replicated_deduplication_window = 0, replicated_deduplication_window_for_async_inserts = 0",
+                old.keys
+            );
         }
         Self { variant, shape, old, new, has_ttl, has_block_columns }
     }

@@ -56,6 +56,14 @@ impl Change {
             if random.random_bool(0.5) {
                 change.spec["accept"] = json!(["Deduplication"]);
             }
+            // A change of the TTL's column counts as a new TTL.
+            if change.new.has_ttl {
+                change.accept("LostHistory");
+            }
+            // The expected rows are those of each partition by itself.
+            if change.new.engine == Engine::Plain {
+                change.accept("RepeatedRows");
+            }
             if random.random_bool(0.25) {
                 change.spec["maxChunkRows"] = json!(random.random_range(5..15));
             }
@@ -67,10 +75,15 @@ impl Change {
         self.spec["accept"].as_array().is_some_and(|risks| risks.contains(&json!("Deduplication")))
     }
 
-    pub fn copy_only(&mut self, condition: &str) {
+    fn accept(&mut self, risk: &str) {
         let mut risks = self.spec["accept"].as_array().cloned().unwrap_or_default();
-        risks.push(json!("LostHistory"));
+        risks.retain(|accepted| accepted != risk);
+        risks.push(json!(risk));
         self.spec["accept"] = json!(risks);
+    }
+
+    pub fn copy_only(&mut self, condition: &str) {
+        self.accept("LostHistory");
         self.spec["where"] = json!(condition);
     }
 

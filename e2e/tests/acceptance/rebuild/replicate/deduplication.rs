@@ -18,7 +18,8 @@ impl Stage {
         let file = self.env.work.write("events.sql", format!("CREATE TABLE events {definition}"))?;
         let (file, table) = (file.display().to_string(), format!("{}.events", self.database));
         let args = ["rebuild", &table, "--definition", &file, "--if-changed", "--yes", "--max-pause", "60s"];
-        without_login(self, &args, 0, words).await
+        // The table may have dropped the test's own repeats.
+        without_login(self, &[&args[..], &["--accept", "RepeatedInserts"]].concat(), 0, words).await
     }
 
     /// The definition is that of the table, both for the operator and for the command with a ClickHouse login.
@@ -52,13 +53,17 @@ pub async fn after_a_migration(s: &mut Stage) -> Result<()> {
     s.stores_of_three(2, "3").await?;
 
     let replicated = PLAIN.replace("MergeTree", "ReplicatedMergeTree");
-    let said = s.migrate(&replicated, WARNING).await?;
-    s.stores_of_three(3, "1").await?;
+    s.migrate(&replicated, "has its new definition").await?;
+    s.stores_of_three(3, "3").await?;
+    s.migrate(&format!("{replicated} SETTINGS replicated_deduplication_window = 50"), WARNING).await?;
+    s.stores_of_three(6, "1").await?;
     s.is_unchanged_by(PLAIN).await?;
 
-    let advice = said.split_once("give it SETTINGS ").and_then(|(_, rest)| rest.lines().next()).unwrap();
-    s.migrate(&format!("{replicated} SETTINGS {}", advice.trim_end_matches('.')), "has its new definition")
-        .await?;
+    s.migrate(
+        &format!("{replicated} SETTINGS replicated_deduplication_window = 0"),
+        "has its new definition",
+    )
+    .await?;
     s.stores_of_three(4, "3").await?;
 
     s.migrate(&format!("{PLAIN} SETTINGS non_replicated_deduplication_window = 50"), WARNING).await?;
@@ -75,6 +80,8 @@ pub async fn with_a_window(s: &mut Stage) -> Result<()> {
     s.is_unchanged_by(&windowed).await?;
     s.stores_of_three(1, "1").await?;
 
-    s.migrate(PLAIN, "has its new definition").await?;
+    s.is_unchanged_by(PLAIN).await?;
+    s.migrate(&format!("{PLAIN} SETTINGS non_replicated_deduplication_window = 0"), "has its new definition")
+        .await?;
     s.stores_of_three(2, "3").await
 }

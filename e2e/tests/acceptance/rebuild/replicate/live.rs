@@ -142,7 +142,7 @@ pub async fn on_one_server(s: &mut Stage) -> Result<()> {
     prepare(s).await?;
     let writers = s.writers(&[]).await?;
     s.create("TABLE", "other", &format!("({EVENTS}) ENGINE = MergeTree {OLD}")).await?;
-    let warning = "drops an insert that equals a recent one";
+    let warning = "a repeated insert is stored again";
     s.command_says("rebuild {db}.other --engine ReplicatedMergeTree --dry-run", 0, &[warning]).await?;
     s.replicate_says("events", 0, &["a repeated insert is stored again", "its rows in a replicated table"])
         .await?;

@@ -169,7 +169,6 @@ pub async fn queued_insert(s: &mut Stage) -> Result<()> {
     let exchange = s.env.rule(on(s, Fault::HoldRequest, StatementKind::Exchange, ""))?;
     s.rebuild(json!({})).await?;
     exchange.reached(1, LONG).await.map_err(|error| s.env.explain(&error))?;
-    let counting = s.env.rule(Rule::new(Fault::HoldRequest).containing("exception_code = 741"))?;
     let waited = "SETTINGS async_insert = 1, async_insert_use_adaptive_busy_timeout = 0, async_insert_busy_timeout_ms = 100000 VALUES";
     let queued = INSERT.replace("VALUES", waited);
     let (answer, switched) = tokio::join!(s.on_first(&queued), async {
@@ -185,15 +184,66 @@ pub async fn queued_insert(s: &mut Stage) -> Result<()> {
     // 24.8 finds the old table by its UUID, and that is still paused.
     expect("the error", &code(&answer), &Some(if s.lane == Lane::V24_8 { 252 } else { 741 }))?;
     s.on_first(INSERT).await?;
-    // The log is slow. The operator reports its progress meanwhile, each time after a read of its running statements.
-    counting.reached(1, LONG).await?;
-    let reading = s
-        .env
-        .rule(Rule::new(Fault::HoldRequest).containing("initial_query_id").containing(&s.database).nth(3))?;
-    reading.reached(1, LONG).await?;
-    reading.release();
-    counting.release();
     let status = s.rebuild_is("outcome", "Succeeded").await?;
     expect("refused inserts", &status["refusedInserts"], &json!({"harness": 1}))?;
     s.everywhere_gives("SELECT count() FROM {db}.events", &(ROWS + 1).to_string()).await
+}
+
+const UNWAITED: &str = "INSERT INTO {db}.events SETTINGS async_insert = 1, wait_for_async_insert = 0, \
+    async_insert_use_adaptive_busy_timeout = 0, async_insert_busy_timeout_ms = 100000 VALUES (1, 1, 1)";
+const FLUSH: &str = "SYSTEM FLUSH ASYNC INSERT QUEUE";
+
+/// The rebuild has switched the table, and names the client whose row is missing.
+async fn has_lost_an_insert(s: &Stage, table: &str) -> Result<()> {
+    let client = format!("of user harness into {}.{table}", s.database);
+    s.rebuild_says("Failed", &client).await?;
+    s.rebuild_command(&["events"], 1, &["has its new definition", "their rows are lost", &client]).await?;
+    s.everywhere_gives("SELECT count() FROM {db}.events", &ROWS.to_string()).await
+}
+
+/// The first insert of a client that gets no errors meets the pause, so no survey has seen that client.
+// proves: Y-9
+pub async fn first_insert_is_lost(s: &mut Stage) -> Result<()> {
+    let through_a_view =
+        "INSERT INTO {db}.nothing SETTINGS materialized_views_ignore_errors = 1 VALUES (1, 1, 1)";
+    for (insert, table, is_accepted) in
+        [(UNWAITED, "events", false), (through_a_view, "nothing", false), (UNWAITED, "events", true)]
+    {
+        s.fresh_database().await?;
+        s.allow_rebuilds(|cluster| cluster["spec"]["accept"]["dependents"] = json!(["MaterializedView"]))
+            .await?;
+        s.events().await?;
+        s.create("TABLE", "nothing", &format!("({EVENTS}) ENGINE = Null")).await?;
+        s.create("MATERIALIZED VIEW", "feed", "TO {db}.events AS SELECT * FROM {db}.nothing").await?;
+        let exchange = s.env.rule(on(s, Fault::HoldRequest, StatementKind::Exchange, ""))?;
+        s.rebuild(json!({"accept": is_accepted.then_some(["LostInserts"])})).await?;
+        exchange.reached(1, LONG).await.map_err(|error| s.env.explain(&error))?;
+        s.on_first(insert).await?;
+        s.on_first(FLUSH).await?;
+        exchange.release();
+        if is_accepted {
+            let status = s.rebuild_is("outcome", "Succeeded").await?;
+            expect("refused inserts", &status["refusedInserts"], &json!({"harness": 1}))?;
+        } else {
+            has_lost_an_insert(s, table).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Such an insert is still in the server's queue after the switch, and the operator dies before it is flushed.
+// proves: Y-8, Y-9
+pub async fn queued_insert_is_lost(s: &mut Stage) -> Result<()> {
+    s.allow_rebuilds(|_| {}).await?;
+    s.events().await?;
+    let exchange = s.env.rule(on(s, Fault::HoldRequest, StatementKind::Exchange, ""))?;
+    s.rebuild(json!({})).await?;
+    exchange.reached(1, LONG).await.map_err(|error| s.env.explain(&error))?;
+    s.on_first(UNWAITED).await?;
+    exchange.release();
+    s.rebuild_says("", "auditing the old table").await?;
+    s.env.operator(0)?.kill9().await?;
+    s.on_first(FLUSH).await?;
+    s.env.operator(0)?.restart().await?;
+    has_lost_an_insert(s, "events").await
 }

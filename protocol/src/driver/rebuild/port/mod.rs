@@ -25,7 +25,7 @@ use crate::rebuild::table::side::Structure;
 use crate::rebuild::variants::backfill::losses::Past;
 use crate::rebuild::variants::replicate::readers::Configuration;
 use crate::rebuild::writers::Profile;
-use crate::rebuild::writers::query_log::{Seen, Writer};
+use crate::rebuild::writers::query_log::{RefusedInserts, Seen, Writer};
 use crate::rebuild::writers::refresh::Refresh;
 use crate::rebuild::writers::workload::{Scheduler, Traffic};
 use crate::record::VersionedRow;
@@ -117,7 +117,7 @@ pub trait QueryLog: Process {
         until_seconds: Option<u64>,
     ) -> impl Reply<Vec<(Writer, Seen)>>;
     /// The logged inserts since this time that a pause, a switch or the wait in this workload has refused, each kind with its number (Y-9).
-    fn refused_inserts(&self, since_ms: u64, workload: Option<&str>) -> impl Reply<Vec<(RunningQuery, u64)>>;
+    fn refused_inserts(&self, since_ms: u64, workload: Option<&str>) -> impl Reply<Vec<RefusedInserts>>;
     /// The logged statements since this time that kill a mutation, or that mention the target and move parts, remove or hide rows, or end
     /// its numbering (Y-8).
     fn hidden_changes(&self, names: &Names, since_ms: u64) -> impl Reply<Vec<Logged>>;

@@ -1,4 +1,4 @@
-//! Tells the author about the new definition, and about its effects that are easy to overlook (Y-9, Y-16).
+//! Tells the author about the new definition, and refuses its effects that are easy to overlook (Y-9, Y-11, Y-16).
 
 use super::scene::Scene;
 use crate::admission::preflight::columns::uuids_as_text;
@@ -6,10 +6,14 @@ use crate::driver::rebuild::port::Process;
 use crate::driver::rebuild::request::Request;
 use crate::observation::rebuild::{Both, Table};
 use crate::rebuild::candidate::mapping::Mapping;
+use crate::rebuild::candidate::redesign::deduplication::Windows;
 use crate::rebuild::candidate::redesign::difference::{alter_instead, difference};
-use crate::rebuild::candidate::redesign::ttl::expires_sooner;
-use crate::rebuild::candidate::redesign::{on_every_server, shape_of};
+use crate::rebuild::candidate::redesign::ttl::may_lose_rows;
+use crate::rebuild::candidate::redesign::{deduplication, on_every_server, shape_of};
+use crate::rebuild::comparison::identity::{Scan, may_revive_rows};
+use crate::rebuild::method::Method;
 use crate::rebuild::risk::Risk;
+use crate::rebuild::writers::Profile;
 use crate::sql::engine::Engine;
 use crate::sql::lexer::has_name;
 use crate::sql::quoting::identifier;
@@ -29,11 +33,40 @@ pub(super) fn changes(request: &Request, tables: Both<&Table>) -> Result<Vec<Str
 }
 
 pub(super) fn check_ttl(request: &Request, mapping: &Mapping) -> Result<(), Finding> {
-    if request.accepted.contains(&Risk::LostHistory) || !expires_sooner(&mapping.old, &mapping.new) {
+    if request.accepted.contains(&Risk::LostHistory) || !may_lose_rows(mapping) {
         return Ok(());
     }
-    let message = "definition: its TTL may delete rows that the target keeps; add LostHistory to spec.accept if you mean that";
+    let field = if request.definition.is_some() { "definition" } else { "candidate" };
+    let message = format!(
+        "{field}: its TTL may delete rows that the target keeps; add LostHistory to spec.accept if you mean that"
+    );
     Err(Rule::Y16.blocks(ErrorCode::RowCountMismatch, message))
+}
+
+/// It fails if the new table turns the deduplication of inserts on or off unasked, and otherwise gives a warning about that.
+pub(super) fn check_windows(
+    request: &Request,
+    tables: Both<&Table>,
+    servers: &[Profile],
+) -> Result<Option<String>, Finding> {
+    let windows = tables.map(Windows::of);
+    servers.iter().try_for_each(|server| deduplication::check(&windows, server, &request.accepted))?;
+    Ok(servers.iter().find_map(|server| deduplication::warning(&windows, server)))
+}
+
+/// Gives the method a scan for rows that would come back in a plain MergeTree. It fails if no scan can find them.
+pub(super) fn guard_replaced_rows(request: &Request, method: &mut Method) -> Result<(), Finding> {
+    if request.accepted.contains(&Risk::RepeatedRows)
+        || method.runs_views()
+        || !may_revive_rows(&method.mapping)
+    {
+        return Ok(());
+    }
+    let scan = Scan::of_revived_rows(&method.mapping).filter(|_| method.keeps_rows_in_place());
+    let message = "candidate: if a sorting key has rows in several partitions, a MergeTree shows those that FINAL hides; \
+        change the engine in a rebuild of its own that keeps the columns of both keys, or add RepeatedRows to spec.accept";
+    method.scans.push(scan.ok_or_else(|| Rule::Y11.blocks(ErrorCode::RowCountMismatch, message))?);
+    Ok(())
 }
 
 /// A Distributed table that has a new UUID column as String must change after the switch. If it changed first, ClickHouse would refuse its

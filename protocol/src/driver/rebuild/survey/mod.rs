@@ -27,7 +27,6 @@ use crate::driver::ports::Catalog;
 use crate::observation::parts::Parts;
 use crate::observation::rebuild::{SnapshotRequest, TableSnapshot};
 use crate::observation::unread::read_failures;
-use crate::rebuild::candidate::redesign::deduplication;
 use crate::rebuild::chunks::chunk::Size;
 use crate::rebuild::chunks::memory::Writing;
 use crate::rebuild::chunks::sources;
@@ -194,7 +193,6 @@ pub(super) async fn survey(
     let mut method = method?;
     if request.definition.is_some() {
         view.changes = definition::changes(request, first.tables)?;
-        refusals.extend(definition::check_ttl(request, &method.mapping).err());
     }
     let of_distributed = or_refusal(definition::check_distributed(&scene), &mut refusals);
     let mut storage = storage?;
@@ -211,7 +209,9 @@ pub(super) async fn survey(
     let writing = Writing::within(view.memory_bytes, threads, &method.mapping.new, size);
     method.plan_the_copy(writing, &block_numbers::unnumbered(&scene.snapshot));
     method.select(request.filter.as_ref())?;
+    refusals.extend(definition::guard_replaced_rows(request, &mut method).err());
     if !has_begun {
+        refusals.extend(method.mapping.check_materialized().err());
         filter::try_condition(port, &method, &copiers).await?;
     }
     if request.only_compares {
@@ -225,7 +225,6 @@ pub(super) async fn survey(
     view.warnings.extend(
         method.warnings.iter().cloned().chain(of_distributed).chain(too_large_to_drop).chain(of_threads),
     );
-    view.warnings.extend(deduplication::warning(first.tables));
     view.warnings.extend(statement_warnings(first.tables));
     refusals.extend(copies.check(&scene, &method, view).await.err());
     view.warnings.extend(costs::warnings(port, request, &method, &copiers).await?);
@@ -251,11 +250,14 @@ pub(super) async fn survey(
             }),
         );
     }
+    refusals.extend(kept_rows.check(port, request, &method, &copiers).await.err());
+    refusals.extend(definition::check_ttl(request, &method.mapping).err());
+    let of_windows = definition::check_windows(request, first.tables, &described.profiles);
+    view.warnings.extend(or_refusal(of_windows, &mut refusals));
     let feeders = or_refusal(writers.inflow.feeders(&request.databases), &mut refusals);
     let unpausable = or_refusal(writers.check(&scene), &mut refusals);
     let loses_history =
         or_refusal(variants::check_history(&scene, logs, &writers, &method).await, &mut refusals);
-    refusals.extend(kept_rows.check(port, request, &method, &copiers).await.err());
     refuse(&Reader { port, method: &method, server: first.server }, refusals).await?;
     Ok(Survey {
         method,

@@ -7,11 +7,12 @@ use crate::driver::rebuild::port::{Process, ReadPorts, Tables};
 use crate::driver::rebuild::query_log::SurveyedLogs;
 use crate::driver::rebuild::request::Request;
 use crate::rebuild::candidate::mapping::Mapping;
+use crate::rebuild::candidate::redesign::deduplication::Windows;
 use crate::rebuild::writers::query_log::Writer;
 use crate::rebuild::writers::refresh;
 use crate::rebuild::writers::workload::Workload;
 use crate::rebuild::writers::{
-    Effect, Inflow, Profile, Waiting, fires_view, lines, on_refreshable, unaccepted,
+    Effect, Inflow, Profile, Waiting, fires_view, lines, on_refreshable, on_unseen_clients, unaccepted,
 };
 use crate::sql::parse::TableName;
 use crate::types::finding::Finding;
@@ -65,7 +66,14 @@ impl<'a> Writers<'a> {
             doubts = inflow.doubts(logged.as_deref().unwrap_or_default(), mapping);
         }
         let refreshing = refreshable_views(scene, &mut on_tables).await?;
-        let on_clients = inflow.on_clients(logged.as_deref(), mapping, waiting);
+        let mut on_clients = inflow.on_clients(logged.as_deref(), mapping, waiting);
+        on_clients.extend(mapping.and_then(on_unseen_clients));
+        let deduplicates = |pair: &Pair<'_>| {
+            profiles.iter().any(|server| Windows::of(pair.tables.old).drops_repeats(server))
+        };
+        if scene.pairs()?.iter().any(deduplicates) {
+            on_clients.extend(inflow.on_repeats(logged.as_deref().unwrap_or_default()));
+        }
         Ok(Self { inflow, logged, workload, refreshing, doubts, on_clients, on_tables })
     }
 

@@ -2,11 +2,20 @@
 //! unless its settings forbid that, and a plain table does so only if they ask for it (Y-16, Y-21).
 
 use crate::observation::rebuild::{Both, Table};
+use crate::rebuild::risk::Risk;
+use crate::rebuild::writers::Profile;
+use crate::sql::marks::settings;
 use crate::sql::shape::Shape;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::rule::Rule;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub const PLAIN_WINDOW: &str = "non_replicated_deduplication_window";
 pub(crate) const WINDOW: &str = "replicated_deduplication_window";
 pub(crate) const ASYNC_WINDOW: &str = "replicated_deduplication_window_for_async_inserts";
+/// The settings that decide whether a table drops repeated inserts.
+pub const WINDOWS: [&str; 3] = [PLAIN_WINDOW, WINDOW, ASYNC_WINDOW];
 pub(super) const SECONDS: &str = "replicated_deduplication_window_seconds";
 pub(super) const ASYNC_SECONDS: &str = "replicated_deduplication_window_seconds_for_async_inserts";
 /// The window of a plain table has no time limit. That of a replicated one ends after an hour by default, or before 25.10 after a week.
@@ -34,48 +43,152 @@ impl Shape {
         self.is_replicated = true;
     }
 
-    /// A definition with a plain engine leaves a replicated target replicated, so it also leaves it the windows that it does not state.
-    /// If it changes the window of a plain table, they follow that.
+    /// Gives a new definition the target's windows, apart from those that it states. The windows of a replicated table follow that of
+    /// a plain one if the table becomes replicated, or if a definition with a plain engine changes that window.
     pub fn keep_deduplication_of(&mut self, target: &Self) {
-        if self.is_replicated || !target.is_replicated {
-            return;
-        }
-        let (own, mut present) = (self.settings(), target.settings());
-        let settings = if own.get(PLAIN_WINDOW) == present.get(PLAIN_WINDOW) {
-            let names = [WINDOW, ASYNC_WINDOW, SECONDS, ASYNC_SECONDS].into_iter();
-            names.filter_map(|name| Some((name, present.remove(name)?))).collect()
+        let (own, present) = (self.settings(), target.settings());
+        let plain_window = own.get(PLAIN_WINDOW).or(present.get(PLAIN_WINDOW));
+        let follows_the_plain_window = if target.is_replicated {
+            !self.is_replicated && plain_window != present.get(PLAIN_WINDOW)
         } else {
-            Self::windows_like(own.get(PLAIN_WINDOW).map_or("0", String::as_str))
+            self.is_replicated
         };
-        for (name, value) in settings {
-            self.add_setting(name, &value);
+        if follows_the_plain_window {
+            for (name, value) in Self::windows_like(plain_window.map_or("0", String::as_str)) {
+                self.add_setting(name, &value);
+            }
+        }
+        for name in [PLAIN_WINDOW, WINDOW, ASYNC_WINDOW, SECONDS, ASYNC_SECONDS] {
+            if let Some(value) = present.get(name) {
+                self.add_setting(name, value);
+            }
         }
     }
 }
 
-/// Whether the table drops repeated inserts of the kind that this window of a replicated table is for.
-fn drops_repeats(table: &Shape, window: &str) -> bool {
-    let name = if table.is_replicated { window } else { PLAIN_WINDOW };
-    table.settings().get(name).map_or(table.is_replicated, |it| it != "0")
+/// What a table's definition says about the deduplication of inserts.
+#[derive(Debug)]
+pub(crate) struct Windows {
+    is_replicated: bool,
+    settings: BTreeMap<String, String>,
+}
+
+impl Windows {
+    pub(crate) fn of(table: &Table) -> Self {
+        Self { is_replicated: table.keeper_path.is_some(), settings: settings(&table.engine_full) }
+    }
+
+    /// Whether the table drops an insert that equals a recent one.
+    pub(crate) fn drops_repeats(&self, server: &Profile) -> bool {
+        [WINDOW, ASYNC_WINDOW].into_iter().any(|window| self.is_on(window, server))
+    }
+
+    /// The setting that does for this table what `window` does for a replicated one.
+    fn setting_for(&self, window: &'static str) -> &'static str {
+        if self.is_replicated { window } else { PLAIN_WINDOW }
+    }
+
+    fn size<'a>(&'a self, window: &'static str, server: &'a Profile) -> &'a str {
+        let name = self.setting_for(window);
+        let usual = if self.is_replicated { "10000" } else { "0" };
+        self.settings.get(name).or(server.windows.get(name)).map_or(usual, String::as_str)
+    }
+
+    fn is_on(&self, window: &'static str, server: &Profile) -> bool {
+        self.size(window, server).trim_matches('\'') != "0"
+    }
+}
+
+/// Refuses a new table that turns deduplication on or off, unless its definition states that window or the risk is accepted.
+pub(crate) fn check(
+    tables: &Both<Windows>,
+    server: &Profile,
+    accepted: &BTreeSet<Risk>,
+) -> Result<(), Finding> {
+    let Both { old, new } = tables;
+    // `keep_deduplication_of` states 0 here, because it does not know the server's default.
+    let may_be_assumed = new.is_replicated && !old.is_replicated && !old.settings.contains_key(PLAIN_WINDOW);
+    for window in [WINDOW, ASYNC_WINDOW] {
+        let is_stated = new.settings.contains_key(new.setting_for(window));
+        let (risk, effect) = match (old.is_on(window, server), new.is_on(window, server)) {
+            (false, true) if !is_stated => {
+                (Risk::Deduplication, "drop an insert that equals a recent one, which the target keeps")
+            }
+            (true, false) if !is_stated || may_be_assumed => {
+                (Risk::RepeatedInserts, "store a repeated insert again, which the target drops")
+            }
+            _ => continue,
+        };
+        if !accepted.contains(&risk) {
+            let windows = if new.is_replicated { &[WINDOW, ASYNC_WINDOW][..] } else { &[WINDOW] };
+            let setting =
+                |window: &&'static str| format!("{} = {}", new.setting_for(window), old.size(window, server));
+            let settings = Vec::from_iter(windows.iter().map(setting)).join(", ");
+            let message = format!(
+                "candidate: it would {effect}; give it SETTINGS {settings}, or add {risk} to spec.accept"
+            );
+            return Err(Rule::Y16.blocks(ErrorCode::CandidateInvalid, message));
+        }
+    }
+    Ok(())
 }
 
 /// Warns if the rebuild turns deduplication on. If a table becomes replicated without it, this says how to turn it on.
-pub(crate) fn warning(tables: Both<&Table>) -> Option<String> {
-    let (old, new) = (Shape::parse(&tables.old.create_query)?, Shape::parse(&tables.new.create_query)?);
-    if [WINDOW, ASYNC_WINDOW].iter().any(|it| drops_repeats(&new, it) && !drops_repeats(&old, it)) {
-        let off = if new.is_replicated {
-            format!("{WINDOW} = 0, {ASYNC_WINDOW} = 0")
-        } else {
-            format!("{PLAIN_WINDOW} = 0")
-        };
-        return Some(format!(
-            "the new table drops an insert that equals a recent one, which the target keeps; to keep such rows, give it SETTINGS {off}"
-        ));
+pub(crate) fn warning(tables: &Both<Windows>, server: &Profile) -> Option<String> {
+    let Both { old, new } = tables;
+    if [WINDOW, ASYNC_WINDOW]
+        .into_iter()
+        .any(|window| new.is_on(window, server) && !old.is_on(window, server))
+    {
+        return Some(
+            "the new table drops an insert that equals a recent one, which the target keeps".to_owned(),
+        );
     }
-    let stays_off = [&old, &new].iter().all(|it| !drops_repeats(it, WINDOW));
+    let stays_off = !old.is_on(WINDOW, server) && !new.is_on(WINDOW, server);
     (stays_off && new.is_replicated && !old.is_replicated).then(|| {
         format!(
             "as before, a repeated insert is stored again; to have it dropped, run after the switch: ALTER TABLE … RESET SETTING {WINDOW}, {ASYNC_WINDOW}"
         )
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn table(engine: &str, settings: &str) -> Shape {
+        let settings = if settings.is_empty() { String::new() } else { format!(" SETTINGS {settings}") };
+        Shape::parse(&format!("(`id` UInt64) ENGINE = {engine} ORDER BY id{settings}")).unwrap()
+    }
+
+    // proves: Y-16
+    #[test]
+    fn no_window_changes_unless_the_new_table_states_it() {
+        let plain = |settings| table("MergeTree", settings);
+        let replicated = |settings| table("ReplicatedMergeTree('/t', 'r')", settings);
+        let configured =
+            Profile { windows: [(PLAIN_WINDOW.to_owned(), "50".to_owned())].into(), ..Profile::default() };
+        let refusal = |old: &Shape, new: &Shape, server: &Profile| {
+            let windows =
+                |table: &Shape| Windows { is_replicated: table.is_replicated, settings: table.settings() };
+            check(&Both { old: windows(old), new: windows(new) }, server, &BTreeSet::new())
+                .err()
+                .map(|why| why.message)
+        };
+        for (old, mut new, risk) in [
+            (plain(""), replicated(""), "Deduplication"),
+            (plain(""), replicated("replicated_deduplication_window = 0"), "Deduplication"),
+            (replicated("replicated_deduplication_window = 0"), replicated(""), "Deduplication"),
+            (plain("non_replicated_deduplication_window = 50"), plain(""), "RepeatedInserts"),
+        ] {
+            assert!(refusal(&old, &new, &Profile::default()).unwrap().contains(risk), "{}", new.sql());
+            new.keep_deduplication_of(&old);
+            assert_eq!(refusal(&old, &new, &Profile::default()), None, "{}", new.sql());
+        }
+        let mut new = replicated("");
+        new.keep_deduplication_of(&plain(""));
+        assert!(
+            refusal(&plain(""), &new, &configured).unwrap().contains("replicated_deduplication_window = 50")
+        );
+    }
 }

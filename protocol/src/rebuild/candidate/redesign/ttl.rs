@@ -1,7 +1,7 @@
 //! Checks whether the new table's TTL can delete a row that the old table would keep (Y-16).
 
+use crate::rebuild::candidate::mapping::{Inserted, Mapping};
 use crate::rebuild::table::column::Column;
-use crate::rebuild::table::expression::reads;
 use crate::rebuild::table::side::{Expiry, Side};
 use crate::sql::lexer::{Token, tokenize};
 
@@ -18,6 +18,14 @@ const INTERVALS: [(&str, u64, u64); 8] = [
     ("toIntervalYear", 365 * DAY, 366 * DAY),
 ];
 
+/// Whether the new table's TTL may delete a row that the target keeps, also because `spec.columns` changes what it reads.
+pub(crate) fn may_lose_rows(mapping: &Mapping) -> bool {
+    let Mapping { old, new, .. } = mapping;
+    let is_computed = |column: &Column| mapping.inserted(&column.name).is_some_and(Inserted::is_computed);
+    let expressions = new.expiry.iter().flat_map(|rule| [&rule.at, &rule.condition]);
+    expires_sooner(old, new) || expressions.flat_map(|it| new.inputs(it)).any(is_computed)
+}
+
 /// Whether a TTL of `new` may delete a row sooner than `old` would. In doubt, the answer is yes.
 pub(crate) fn expires_sooner(old: &Side, new: &Side) -> bool {
     // With another type, time zone or default, the same expression can give an earlier time.
@@ -27,21 +35,9 @@ pub(crate) fn expires_sooner(old: &Side, new: &Side) -> bool {
             (own.condition == "1" || own.condition == rule.condition) && is_no_sooner(&own.at, &rule.at)
         };
         old.expiry.iter().any(covers)
-            && [&rule.at, &rule.condition].iter().all(|it| inputs(it, new).into_iter().all(is_kept))
+            && [&rule.at, &rule.condition].iter().all(|it| new.inputs(it).into_iter().all(is_kept))
     };
     !new.expiry.iter().all(is_covered)
-}
-
-/// The columns that an expression reads, also through the defaults and aliases of others.
-fn inputs<'a>(expression: &str, side: &'a Side) -> Vec<&'a Column> {
-    let (mut found, mut open) = (Vec::new(), reads(expression, &side.columns));
-    while let Some(column) = open.pop() {
-        if !found.contains(&column) {
-            found.push(column);
-            open.extend(reads(&column.default, &side.columns));
-        }
-    }
-    found
 }
 
 fn is_no_sooner(old: &str, new: &str) -> bool {
