@@ -111,6 +111,8 @@ pub(crate) fn request(
         RebuildRisk::OtherBatches => Risk::OtherBatches,
         RebuildRisk::UncheckedKeys => Risk::UncheckedKeys,
         RebuildRisk::RepeatedRows => Risk::RepeatedRows,
+        RebuildRisk::RecomputedValues => Risk::RecomputedValues,
+        RebuildRisk::StaleViews => Risk::StaleViews,
     };
     let created = object.creation_timestamp().map_or(0, |at| at.0.as_millisecond());
     Ok(Request {

@@ -14,7 +14,8 @@ pub enum Risk {
     /// Rows are lost: a backfill drops data that its source tables no longer have, a filter leaves rows behind, or a new TTL deletes
     /// them.
     LostHistory,
-    /// While the shards of a rebalance switch, a query can count moved rows twice or not at all.
+    /// While the shards of a rebalance switch, a query can count moved rows twice or not at all. After `replicate`, one that reads
+    /// every replica counts each row once for each.
     MixedReads,
     /// A view's totals depend on how rows are split into inserts, and a backfill splits them differently.
     OtherBatches,
@@ -24,4 +25,9 @@ pub enum Risk {
     /// A row that several plain copies of a table have counts once for each of them in the replicated table, or comes back
     /// although one of them has deleted it.
     RepeatedRows,
+    /// A backfill gives the target's rows other values: those that a JOIN, a dictionary or the clock gives today, or those of another
+    /// order of the inserts.
+    RecomputedValues,
+    /// The materialized views that read the target do not see a backfill's rows, so their tables no longer agree with it.
+    StaleViews,
 }

@@ -9,6 +9,7 @@ use publication_protocol::admission::preflight::PreflightAnswer;
 use publication_protocol::observation::generation::TableFact;
 use publication_protocol::observation::members::MembersAnswer;
 use publication_protocol::observation::rebuild::Table;
+use publication_protocol::rebuild::comparison::division::Keys;
 use publication_protocol::rebuild::variants::replicate::shared::Overlap;
 use publication_protocol::types::server_error::ALL_CONNECTION_TRIES_FAILED;
 use std::collections::{BTreeMap, BTreeSet};
@@ -53,8 +54,8 @@ pub fn adapt_preflight(task: Task, world: &Inner, mut answer: PreflightAnswer) -
     answer
 }
 
-/// One query reads every server. The tables are so small that the sample has all their rows.
-pub fn overlaps(queries: &Answering<'_>) -> Result<BTreeMap<u64, Overlap>, u32> {
+/// The rows of each server's copy. One query reads them all.
+fn copies(queries: &Answering<'_>) -> Result<Vec<BTreeSet<u64>>, u32> {
     let Answering { world, tables, method, .. } = queries;
     let mut copies = Vec::new();
     for (at, member) in world.members.iter().enumerate() {
@@ -64,9 +65,31 @@ pub fn overlaps(queries: &Answering<'_>) -> Result<BTreeMap<u64, Overlap>, u32> 
         let number = number_of(world, at, &method.mapping.old.name)?;
         copies.push(BTreeSet::from_iter(tables.replica(number, at).ids(None)));
     }
+    Ok(copies)
+}
+
+fn is_on_a_peer(copies: &[BTreeSet<u64>], at: usize, id: u64) -> bool {
+    let mut peers = (0..copies.len()).filter(|it| *it != at && shard_of_server(*it) == shard_of_server(at));
+    peers.any(|peer| copies[peer].contains(&id))
+}
+
+/// Whether another copy has one of this server's new rows, or with a share of the keys, any row of any server.
+pub fn share_a_row(queries: &Answering<'_>, new_rows: &[u64], keys: &Keys) -> Result<bool, u32> {
+    let copies = &copies(queries)?;
+    if keys.is_share() {
+        return Ok(copies
+            .iter()
+            .enumerate()
+            .any(|(at, ids)| ids.iter().any(|id| is_on_a_peer(copies, at, *id))));
+    }
+    Ok(new_rows.iter().any(|id| is_on_a_peer(copies, queries.at, *id)))
+}
+
+/// The tables are so small that the sample has all their rows.
+pub fn overlaps(queries: &Answering<'_>) -> Result<BTreeMap<u64, Overlap>, u32> {
+    let copies = copies(queries)?;
     let sample = |(at, ids): (usize, &BTreeSet<u64>)| {
-        let peers = (0..copies.len()).filter(|it| *it != at && shard_of_server(*it) == shard_of_server(at));
-        let mirrored = ids.iter().filter(|id| peers.clone().any(|peer| copies[peer].contains(id))).count();
+        let mirrored = ids.iter().filter(|id| is_on_a_peer(&copies, at, **id)).count();
         (
             at as u64 + 1,
             Overlap { sampled: ids.len() as u64, shared: mirrored as u64, mirrored: mirrored as u64 },

@@ -102,6 +102,13 @@ fn a_copy_that_gets_its_first_rows_in_the_pause_is_compared_with_the_others() {
     assert!(met.contains("backed out") && met.contains("switched"), "{met:?}");
 }
 
+// proves: Y-21
+#[test]
+fn a_row_that_a_second_copy_gets_after_the_last_sample_is_found() {
+    let met = unions::repeat_a_row_in_the_pause();
+    assert!(met.contains("backed out") && met.contains("switched"), "{met:?}");
+}
+
 // proves: Y-3, Y-8, Y-21
 #[test]
 fn a_union_follows_and_audits_a_copy_that_does_not_own_the_candidate() {

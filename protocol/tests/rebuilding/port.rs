@@ -474,8 +474,8 @@ impl Rows for Ports {
         None
     }
 
-    fn listing(&self, _: &Method, scan: &Scan) -> Option<String> {
-        panic!("two plain tables need no {scan:?}")
+    fn listing(&self, _: &Method, _: &Scan) -> Option<String> {
+        None
     }
 }
 

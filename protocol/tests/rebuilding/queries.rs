@@ -1,7 +1,7 @@
 //! What one server answers to the queries of a rebuild. An error is the server's code.
 
 use super::clients::running_replica;
-use super::copies::overlaps;
+use super::copies::{overlaps, share_a_row};
 use super::port::Ports;
 use super::servers::{in_its_source, number_of};
 use super::table::{Part, Replica, Tables, covers, hash, partition_of};
@@ -17,6 +17,7 @@ use publication_protocol::observation::rebuild::Both;
 use publication_protocol::rebuild::chunks::chunk::{Across, ByShard, Chunk, Ranges};
 use publication_protocol::rebuild::comparison::criteria::LAST_HOUR;
 use publication_protocol::rebuild::comparison::division::{Border, Keys};
+use publication_protocol::rebuild::comparison::identity::Scan;
 use publication_protocol::rebuild::method::Method;
 use publication_protocol::rebuild::method::history::Loss;
 use publication_protocol::rebuild::variants::replicate::shared::{Overlap, Probe};
@@ -83,6 +84,9 @@ impl Answering<'_> {
             Sought::Undeleted(deletion) => Ok(!self.both()?.new.deleted_by(deletion).is_empty()),
             Sought::Call(function) if function == "now" => {
                 Err(QUERY_CACHE_USED_WITH_NONDETERMINISTIC_FUNCTIONS)
+            }
+            Sought::Scan { scan: Scan::Shared { .. }, ranges, keys, .. } => {
+                share_a_row(self, &self.both()?.old.ids(Some(ranges)), keys)
             }
             Sought::Trial(_) | Sought::Call(_) => Ok(false),
             _ => panic!("two plain tables need no {sought:?}"),

@@ -49,6 +49,24 @@ pub fn restore_a_backup(stage: Option<Stage>) -> BTreeSet<&'static str> {
     run.calm().unwrap()
 }
 
+/// Repeats a row of the first copy on the second once the pause has begun, and so after the last sample. Deletes it there when the
+/// rebuild has refused it. Gives what the run has met.
+pub fn repeat_a_row_in_the_pause() -> BTreeSet<&'static str> {
+    let mut run = Run::new(Task::Union, short_seed());
+    reach(&mut run, Stage::Paused);
+    let id = run.ports.with(|_, servers| {
+        let id = servers.tables.on(OLD, 0).committed.ids(None)[0];
+        let (copy, partition) = (servers.tables.on(OLD, SECOND), partition_of(OLD, id));
+        let block = copy.allocate(partition);
+        copy.commit(SECOND, (partition, block), &[id], true);
+        id
+    });
+    (0..STEPS).find(|_| run.step().unwrap() || run.objects.refuses_shared_rows()).unwrap();
+    assert!(run.objects.refuses_shared_rows(), "it has ended as {:?}", run.stored());
+    run.ports.with(|_, servers| servers.tables.on(OLD, SECOND).delete(&format!("id = {id}"), [id].into()));
+    run.calm().unwrap()
+}
+
 /// Deletes a row from the second copy in this stage. Gives what the run has met.
 pub fn delete_a_row(stage: Stage) -> BTreeSet<&'static str> {
     let mut run = Run::new(Task::Union, 0);

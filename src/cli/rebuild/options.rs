@@ -31,9 +31,8 @@ impl Args {
 
     /// Refuses the options that `replicate` takes only for one table.
     pub(super) fn check_for_database(&self) -> Result<(), Stop> {
-        let is_of_writers =
-            |risk: &RebuildRisk| matches!(risk, RebuildRisk::LostInserts | RebuildRisk::RepeatedInserts);
-        let what = if !self.accept.iter().all(is_of_writers) {
+        let of_clients = [RebuildRisk::LostInserts, RebuildRisk::RepeatedInserts, RebuildRisk::MixedReads];
+        let what = if !self.accept.iter().all(|it| of_clients.contains(it)) {
             "a risk about rows is accepted"
         } else if self.needs_a_rebuild() || self.manual || self.no_wait {
             "a rebuild is controlled or left running"

@@ -358,7 +358,7 @@ impl QueryLog for Servers<'_> {
     ) -> Result<BTreeSet<String>, Finding> {
         let each = self
             .system
-            .logged::<(String,)>(|| logged::readers_of_all_replicas(&names.target, since_ms))
+            .logged::<(String,)>(|| logged::readers_of_all_replicas(&names.database, &names.target, since_ms))
             .await?;
         Ok(each.into_iter().flatten().flatten().map(|(user,)| user).collect())
     }

@@ -24,10 +24,10 @@ steps:
         SELECT toString(number % 11), t, number % 1000 / 8 FROM numbers(1000, 100);
       INSERT INTO raw WITH toDateTime('2026-01-31', 'UTC') + number * 7919 % 170003 AS t
         SELECT toString(number % 11), t, number % 1000 / 8 FROM numbers(1100, 200);
-  - rebuild: {candidate: target__pub_new, backfill: {}, maxChunkRows: 500}
+  - rebuild: {candidate: target__pub_new, backfill: {}, maxChunkRows: 500, accept: [RecomputedValues]}
   - expect:
       status: Succeeded
-      warnings: ["time of the backfill: aggregated_at, seen"]
+      warnings: ["time of the backfill to aggregated_at, seen"]
       meanwhile:
         everyMilliseconds: 500
         sql: |

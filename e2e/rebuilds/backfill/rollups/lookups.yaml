@@ -33,7 +33,7 @@ steps:
         SELECT s.owner AS owner, dictGet('{db}.plans', 'plan', toUInt64(e.site)) AS plan, count() AS views
         FROM raw AS e LEFT JOIN {db}.sites AS s ON e.site = s.site GROUP BY owner, plan;
       INSERT INTO raw SELECT * FROM page_views WHERE id BETWEEN 850 AND 893;
-  - rebuild: {candidate: target__pub_new, backfill: {}, maxChunkRows: 300, accept: [ChangedColumns], cutover: Manual}
+  - rebuild: {candidate: target__pub_new, backfill: {}, maxChunkRows: 300, accept: [ChangedColumns, RecomputedValues], cutover: Manual}
   - expect:
       status: CaughtUp
       meanwhile:

@@ -138,6 +138,7 @@ fn without_tables(request: &Request) -> Rebuild {
         is_filtered: request.filter.is_some(),
         rows_left_behind: None,
         replicates: request.flow.origin.unites_copies(),
+        has_scanned_copies: false,
         dictionaries: None,
         started_seconds: 0,
         hidden_changes: 0,

@@ -9,6 +9,7 @@ use crate::rebuild::table::column::Column;
 use crate::rebuild::table::expression::reads;
 use crate::rebuild::table::narrow_sum::NarrowSum;
 use crate::rebuild::table::side::{Family, Side};
+use crate::rebuild::variants::replicate::shared;
 use crate::sql::data_type::type_holds;
 use crate::sql::quoting::identifier;
 use crate::types::code::ErrorCode;
@@ -47,6 +48,9 @@ pub enum Scan {
     /// Finds different rows, such as a view's results in a backfill, with the same key and the same highest version. The order of their
     /// inserts would decide which one survives (Y-12).
     Unordered { key: Vec<Value>, version: Value },
+    /// In a union, finds rows of different copies of a shard that agree in `key` and in `columns`. Such rows also agree in `indexed`,
+    /// by which a server finds them without reading the whole table (Y-21).
+    Shared { key: Vec<String>, columns: Vec<Column>, indexed: Vec<String> },
 }
 
 impl Scan {
@@ -66,7 +70,9 @@ impl Scan {
         listing: Option<String>,
     ) -> Finding {
         let accept = "add Deduplication to spec.accept";
+        let listing = listing.map(|query| format!(". This lists the keys: {query}")).unwrap_or_default();
         let why = match self {
+            Self::Shared { key, .. } => return shared::found_by_the_scan(!key.is_empty(), &listing),
             Self::Unordered { .. } => format!(
                 "a view gives different rows with the same key and version, and the order of their inserts is unknown; use a version that tells them apart, or {accept}"
             ),
@@ -107,7 +113,6 @@ impl Scan {
             ),
             Self::Reordered { .. } => format!("the new version column would keep another row of a key than the target does; if that is meant, {accept}"),
         };
-        let listing = listing.map(|query| format!(". This lists the keys: {query}")).unwrap_or_default();
         Rule::Y11.blocks(ErrorCode::RowCountMismatch, format!("candidate: on {server}, {why}{listing}"))
     }
 }

@@ -279,7 +279,7 @@ impl Method {
                 let key = Vec::from_iter(key.iter().map(|it| it.old.clone()));
                 old.partition_key.iter().all(|element| old.follows_from(element, &key))
             }
-            Scan::Unchained { .. } | Scan::Unordered { .. } => false,
+            Scan::Unchained { .. } | Scan::Unordered { .. } | Scan::Shared { .. } => false,
         };
         // `old_partition` is `None` if rows of different old partitions can merge, so this also rules out such merges.
         self.old_partition.is_some() && self.keeps_rows_in_place() && self.scans.iter().all(stays)
@@ -292,6 +292,7 @@ impl Method {
         match scan {
             _ if !self.reads_the_target() => Vec::new(),
             Scan::Hidden { .. } | Scan::Unordered { .. } => Vec::new(),
+            Scan::Shared { indexed, .. } => leading_elements(&mapping.old, indexed),
             Scan::Joined { identity }
             | Scan::Tied { identity, .. }
             | Scan::Overflows { identity, .. }

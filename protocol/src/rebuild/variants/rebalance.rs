@@ -17,12 +17,28 @@ use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
 use crate::types::rule::Rule;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 pub(crate) fn refused(distributed: &TableName, why: impl std::fmt::Display) -> Finding {
     let message = format!("rebalance.distributed: {}.{} {why}", distributed.database, distributed.table);
     Rule::Y14.blocks(ErrorCode::TargetInvalid, message)
+}
+
+/// Fails if an update could reach another shard than its row after the rebalance. `misrouting` has the Distributed tables over the
+/// target whose sharding key is not that of `distributed`.
+pub(crate) fn check_routes(
+    table: &Side,
+    distributed: &TableName,
+    misrouting: &BTreeSet<TableName>,
+) -> Result<(), Finding> {
+    let takes_updates = table.family == Family::Replacing || table.sign().is_some();
+    let Some(other) = misrouting.first().filter(|_| takes_updates) else { return Ok(()) };
+    let message = format!(
+        "rebalance: {}.{} has another sharding key than {}, so an update or a delete that is inserted through it would miss its row; create it again with the same key, or without one if it is only read",
+        other.database, other.table, distributed.table
+    );
+    Err(Rule::Y14.blocks(ErrorCode::DependentsPresent, message))
 }
 
 impl Sharding {

@@ -78,6 +78,9 @@ pub struct Rebuild {
     /// The spec has `replicate`. The origin is `Copies` only if a shard has several copies (Y-21).
     #[serde(default, skip_serializing_if = "is_zero")]
     pub replicates: bool,
+    /// A scan has compared the copied rows of a union with those of the other copies, or no shard has rows on several copies (Y-21).
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub(crate) has_scanned_copies: bool,
     /// A hash of the dictionaries with which all rows were copied (Y-1).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) dictionaries: Option<u64>,

@@ -83,6 +83,13 @@ pub(super) fn of_columns<'a>(columns: impl IntoIterator<Item = &'a Column>) -> S
     hash(&Vec::from_iter(stable.map(|it| argument(&identifier(&it.name), &it.data_type, false))))
 }
 
+/// Hashes these elements of a key and these columns into 128 bits, which do not collide among billions of rows.
+pub(super) fn wide_hash(method: &Method, key: &[String], columns: &[Column]) -> String {
+    let values =
+        columns.iter().map(|it| format!(", {}", argument(&identifier(&it.name), &it.data_type, false)));
+    format!("sipHash128({}{})", key_values(method, key), String::from_iter(values))
+}
+
 /// The arguments with which a function hashes these elements of a key.
 pub(super) fn key_values(method: &Method, elements: &[String]) -> String {
     let all = if elements.is_empty() { "materialize(0)".to_owned() } else { elements.join(", ") };

@@ -3,7 +3,7 @@
 use super::blocks::{
     FIRST_BLOCK, LAST_BLOCK, WITH_DELETED_ROWS, end_of_partition, partitions, place, within,
 };
-use super::hashes::{compared_hash, new_hash, of_columns, old_hash};
+use super::hashes::{compared_hash, new_hash, of_columns, old_hash, wide_hash};
 use super::pieces::{FOUND, list, lists};
 use super::ranges::Rows;
 use super::shards::{and_real_shard, arrives_last, belongs_to, everywhere};
@@ -27,7 +27,7 @@ pub(in crate::clickhouse) fn listing(method: &Method, scan: &Scan) -> Option<Str
     method.pools_rows().then(|| {
         let (faults, settings) = faults(method, scan, &Ranges::new(), &ByShard::new(), &Keys::all(), "1");
         format!(
-            "SELECT __our_key AS split_key, groupArray(__our_by) AS split_between FROM {faults}{settings}"
+            "SELECT any(__our_key) AS split_key, groupArray(__our_by) AS split_between FROM {faults}{settings}"
         )
     })
 }
@@ -85,6 +85,19 @@ pub(super) fn faults(
                 &rows.with_candidate(copied, key, &[], &value),
                 &is_tied("__our_value"),
                 "max(__our_variant)",
+            )
+        }
+        Scan::Shared { key, columns, indexed } => {
+            let (row, indexed_key) = (wide_hash(method, key, columns), list(indexed.iter()));
+            let uses_the_index = *keys == Keys::OfNewRows && !indexed.is_empty();
+            let by_index =
+                if uses_the_index { rows.has_key(&indexed_key, &indexed_key) } else { "1".to_owned() };
+            format!(
+                "(SELECT tuple({indexed_key}) AS __our_key, tuple({row}{}) AS __our_row, _shard_num AS __our_by FROM {} AND {by_index} AND {}) \
+                 GROUP BY __our_row HAVING min(__our_by) != max(__our_by)",
+                and_real_shard(method),
+                rows.below(ends),
+                rows.has_key(&row, &row),
             )
         }
         Scan::Hidden { tombstone } => format!("{} AND {tombstone} != 0", rows.new_rows),
@@ -190,10 +203,10 @@ pub(super) fn faulty(rows: &str, variant: &str, fault: &str) -> String {
 }
 
 impl Rows<'_> {
-    /// Old identities stay apart only in the target. Without `ends`, a query across shards reads all its rows.
-    fn of_target(&self, ends: &ByShard, identity: &Both<Vec<String>>, value: &str) -> String {
+    /// What follows FROM for the target's rows below these blocks. Without `ends`, a query across shards reads all its rows.
+    fn below(&self, ends: &ByShard) -> String {
         let target = everywhere(self.method, &self.method.mapping.old.name);
-        let all = if !self.crosses_shards {
+        if !self.crosses_shards {
             let ranges =
                 ends.values().flatten().filter(|(_, end)| **end > 0).map(|(id, end)| (id.clone(), 0..*end));
             rows_of(self.method, &Chunk { ranges: ranges.collect(), ..Chunk::default() })
@@ -201,7 +214,12 @@ impl Rows<'_> {
             format!("{target} WHERE 1")
         } else {
             format!("{target} WHERE {FIRST_BLOCK} < {}", end_of_partition(ends, self.method.prefix()))
-        };
+        }
+    }
+
+    /// Old identities stay apart only in the target.
+    fn of_target(&self, ends: &ByShard, identity: &Both<Vec<String>>, value: &str) -> String {
+        let all = self.below(ends);
         let identity = identity.clone().map(|key| list(key.iter()));
         select(
             &(identity.new.clone() + &and_real_shard(self.method)),

@@ -81,14 +81,21 @@ pub(in crate::clickhouse) fn hidden_changes(target: &str, since_ms: u64) -> Inne
     ))
 }
 
-/// The users of the logged reads that name this table and `clusterAllReplicas`, apart from the operator's and those of system tables
-/// (Y-21).
-pub(in crate::clickhouse) fn readers_of_all_replicas(target: &str, since_ms: u64) -> Inner {
+/// The users of the logged reads that name this table and `clusterAllReplicas`. It leaves out the operator's, those of system tables,
+/// and those that tell the servers apart, which are meant to show each replica's rows (Y-21).
+pub(in crate::clickhouse) fn readers_of_all_replicas(database: &str, target: &str, since_ms: u64) -> Inner {
+    let names = |name: &str| {
+        let words = |text: &str| format!("extractAll({text}, '[0-9A-Za-z_]+')");
+        format!("{} AND hasAll({}, {})", mentions(name), words("query"), words(&literal(name)))
+    };
     Inner(format!(
         "SELECT who FROM (SELECT DISTINCT toValidUTF8(user) AS who FROM system.query_log WHERE {} AND is_initial_query AND query_kind = 'Select' \
-         AND has(used_table_functions, 'clusterAllReplicas') AND NOT startsWith(query_id, 'chpub1-') AND NOT has(databases, 'system') AND {} LIMIT 8)",
+         AND has(used_table_functions, 'clusterAllReplicas') AND NOT startsWith(query_id, 'chpub1-') AND NOT has(databases, 'system') \
+         AND NOT match(query, '(?i)_shard_num|hostName|FQDN|serverUUID') AND {} AND (current_database = {} OR {}) LIMIT 8)",
         since(since_ms),
-        mentions(target),
+        names(target),
+        literal(database),
+        names(database),
     ))
 }
 

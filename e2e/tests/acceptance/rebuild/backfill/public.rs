@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-const RISKS: [&str; 3] = ["LostHistory", "OtherBatches", "Deduplication"];
+const RISKS: [&str; 4] = ["LostHistory", "OtherBatches", "Deduplication", "RecomputedValues"];
 
 // proves: Y-12, Y-13
 pub async fn local(s: &mut Stage) -> Result<()> {

@@ -60,7 +60,7 @@ pub const FLOWS: Schema = Schema {
         "SELECT toStartOfHour(at) AS slot, network, [kind] AS `kindMap.kind`, [bytes] AS `kindMap.bytes`, sum(bytes) AS bytes, \
               count() AS flows FROM {table}_raw GROUP BY slot, network, `kindMap.kind`",
     ],
-    risks: &["OtherBatches"],
+    risks: &["OtherBatches", "RecomputedValues"],
     warning: "kindMap.bytes",
     read: "SELECT slot, network, kindMap.kind, sum(bytes), sum(flows) FROM {table} GROUP BY ALL",
     ..TRACE_TIMES

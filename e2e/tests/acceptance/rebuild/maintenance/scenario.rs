@@ -94,6 +94,7 @@ impl Scenario {
                 spec["backfill"] = json!({});
                 // The target keeps what its source loses. Without this, the check of history would also find a sabotage.
                 accept.push("LostHistory");
+                accept.extend(new.engine.sums().then_some("RecomputedValues"));
             }
             Variant::Rebalance => {
                 spec["rebalance"] = json!({"distributed": format!("{target}_all")});
@@ -102,6 +103,7 @@ impl Scenario {
             Variant::Replicate => {
                 spec["replicate"] = json!({});
                 accept.extend((old.engine.sums() || old.engine.replaces()).then_some("RepeatedRows"));
+                accept.extend(old.engine.sums().then_some("Deduplication"));
             }
         }
         if let Some(filter) = &self.filter {

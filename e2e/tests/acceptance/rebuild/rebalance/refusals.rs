@@ -30,7 +30,7 @@ const SAME_KEY: Refusal = Refusal {
 };
 const NULLABLE_KEY: Table =
     Table { keys: "ORDER BY (id, note) SETTINGS allow_nullable_key = 1", ..VERSIONED };
-const ALL: [(&str, Refusal); 14] = [
+const ALL: [(&str, Refusal); 15] = [
     ("unaccepted", Refusal { accept: &[], words: "MixedReads", ..USUAL }),
     ("elsewhere", Refusal { words: "has no access", ..USUAL }),
     ("other_local", Refusal { arguments: "main, {db}, other, id", words: "not over the target", ..USUAL }),
@@ -94,6 +94,7 @@ const ALL: [(&str, Refusal); 14] = [
             ..USUAL
         },
     ),
+    ("misrouting", Refusal { table: VERSIONED, words: "would miss its row", ..USUAL }),
     ("joined", Refusal { words: "several shards have rows with the same key", ..SAME_KEY }),
     (
         "joined_nulls",
@@ -122,6 +123,12 @@ pub async fn of_tables(s: &mut Stage) -> Result<()> {
         let mut spec = trial.rebalance(refusal.accept);
         if trial.target.contains("elsewhere") {
             spec["rebalance"]["database"] = json!("default");
+        }
+        if trial.target.contains("misrouting") {
+            let engine = format!("Distributed(main, {{db}}, {}, id + 1)", trial.target);
+            trial
+                .sql_everywhere(&format!("CREATE TABLE {{table}}_old AS {{table}} ENGINE = {engine}"))
+                .await?;
         }
         trial.start(spec).await?;
         if let Some(statement) = refusal.later {

@@ -7,6 +7,7 @@ mod live;
 mod refusals;
 mod shared;
 mod united;
+mod unsampled;
 
 use super::kills::{EVERY_STEP, SECOND_SERVER, Step, Victim};
 use crate::case::{Case, case};
@@ -43,6 +44,12 @@ pub const CASES: &[Case] = &[
     })
     .long(),
     case("replicate_rows_that_copies_share", 2, |s| Box::pin(shared::plain_rows(s))),
+    case("replicate_unsampled_rows", 2, |s| Box::pin(unsampled::from_the_start(s))),
+    case("replicate_unsampled_rows_that_arrive_late", 2, |s| Box::pin(unsampled::after_the_scan(s))),
+    case("replicate_unsampled_rows_without_their_risk", 2, |s| {
+        Box::pin(unsampled::after_the_risk_is_taken_back(s))
+    }),
+    case("replicate_unsampled_keys_beside_a_delete", 2, |s| Box::pin(unsampled::beside_a_delete(s))),
     case("replicate_keys_that_copies_share", 2, |s| Box::pin(shared::merged_rows(s))),
     case("replicate_keys_that_shards_share", UNEVEN, |s| Box::pin(shared::on_other_shards(s))),
     case("replicate_a_server_that_becomes_a_cluster", 2, |s| Box::pin(shared::with_an_empty_copy(s))),

@@ -114,8 +114,14 @@ pub async fn of_dependents(s: &mut Stage) -> Result<()> {
     s.create("TABLE", "other", "(id UInt64) ENGINE = Distributed('{cluster}', {db}, events, rand())").await?;
     s.create("VIEW", "sunk", "AS SELECT id FROM clusterAllReplicas(main, {db}.sink)").await?;
     s.create("VIEW", "whole", "AS SELECT id FROM cluster(main, {db}.events)").await?;
+    // Neither of these queries adds up the copies of this table.
+    s.on_first("SELECT _shard_num, count() FROM clusterAllReplicas(main, {db}.events) GROUP BY 1").await?;
+    s.on_first("SELECT count() AS all_events FROM clusterAllReplicas(main, {db}.raw)").await?;
+    s.replicate_says("events --dry-run", 0, &[]).await?;
     s.on_first("SELECT count() FROM clusterAllReplicas(main, {db}.events)").await?;
-    s.replicate_says("events --dry-run", 0, &["these users have read the table so: harness"]).await.map(drop)
+    let readers = "these users have read the table so: harness";
+    s.replicate_says("events", 1, &[readers, "add MixedReads"]).await?;
+    s.replicate_says("events --accept MixedReads --dry-run", 0, &[readers]).await.map(drop)
 }
 
 /// With one path, as with equal values of the macro `shard`, every shard would get the rows of all.

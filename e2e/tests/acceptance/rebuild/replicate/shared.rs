@@ -126,7 +126,8 @@ pub async fn merged_rows(s: &mut Stage) -> Result<()> {
         )
         .await?;
     }
-    s.replicate_says("budgets --accept RepeatedRows", 0, &["any one value of updated"]).await?;
+    s.replicate_says("budgets --accept RepeatedRows", 1, &["differ in updated", "add Deduplication"]).await?;
+    s.replicate_says("budgets --accept RepeatedRows,Deduplication", 0, &["any one value of updated"]).await?;
     s.everywhere_gives("SELECT count(), sum(spent) FROM {db}.budgets FINAL", "10\t70").await?;
 
     for (table, engine) in [("latest", "ReplacingMergeTree"), ("sessions", "CollapsingMergeTree(sign)")] {

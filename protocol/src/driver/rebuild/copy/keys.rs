@@ -15,7 +15,8 @@ use crate::rebuild::changes::void_all;
 use crate::rebuild::chunks::chunk::{Chunk, border_below};
 use crate::rebuild::comparison::identity::Scan;
 use crate::rebuild::method::Method;
-use crate::record::rebuild::{Group, Stage, Unscanned};
+use crate::rebuild::method::input::Input;
+use crate::record::rebuild::{Group, Rebuild, Stage, Unscanned};
 use futures_util::future::join_all;
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicU64;
@@ -42,6 +43,7 @@ impl Scanner {
         committed: &[Ends],
     ) -> Step<Vec<Ends>> {
         let (method, copiers) = (round.method, round.copiers);
+        let lacks_a_whole_scan = follow_the_copies(&mut round.run.record, method);
         if method.scans.is_empty() {
             return Ok(goals.to_vec());
         }
@@ -53,7 +55,8 @@ impl Scanner {
         };
         // A rebalance or a union also scans the newest parts now, so that it does not pause the inserts only to find a bad key in them.
         let reach = if method.pools_rows() { committed } else { goals };
-        let mut searches = Vec::new();
+        let mut searches =
+            Vec::from_iter(lacks_a_whole_scan.then(|| Search::new(round, 0, reach).of_all_rows()));
         for (at, group) in round.run.record.groups.iter().enumerate() {
             let has_rows =
                 |below: &Ends| Chunk::all(group, below).parts(&copiers[at].source).next().is_some();
@@ -97,6 +100,7 @@ impl Scanner {
                 Ok(None) => self.accept(round, search),
             }
         }
+        round.run.record.has_scanned_copies |= lacks_a_whole_scan;
         Ok(round.run.record.groups.iter().enumerate().map(|(at, group)| scanned(at, group)).collect())
     }
 
@@ -123,6 +127,17 @@ impl Scanner {
             watermark.accept(&round.copiers[search.group].source, &id);
         }
     }
+}
+
+/// Notes whether a union copies rows without comparing them with the other copies. Returns true if it needs that comparison and has
+/// not made it for all rows: at its start, and after a risk was taken back or a copy has had a DELETE (Y-21).
+fn follow_the_copies(record: &mut Rebuild, method: &Method) -> bool {
+    let Input::Copies(copies) = &method.input else { return false };
+    if method.scans.iter().any(|it| matches!(it, Scan::Shared { .. } | Scan::Joined { .. })) {
+        return !record.has_scanned_copies;
+    }
+    record.has_scanned_copies = copies.rivals().is_empty();
+    false
 }
 
 /// Runs the key scans of all replica groups concurrently, and reports the progress of long ones.
@@ -166,7 +181,9 @@ async fn fail_unless_overtaken(
     if is_same || !matches!(scan, Scan::Uncancelled { .. }) {
         let listing = round.run.port.listing(method, scan);
         let finding = scan.finding(&method.mapping, method.pools_rows(), &server.label, listing);
-        return Err(Stop::Fail(finding));
+        // A few shared rows leave the copy intact, and their scan is cheap to repeat, so the author can still decide about them.
+        let can_wait = matches!(scan, Scan::Shared { .. }) && !search.groups_all_keys();
+        return Err(if can_wait { Stop::Wait(finding) } else { Stop::Fail(finding) });
     }
     Ok(())
 }

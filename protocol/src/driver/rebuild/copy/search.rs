@@ -120,6 +120,13 @@ impl<'a> Search<'a> {
         }
     }
 
+    /// Makes this a search of all rows, also of those that are copied already. It advances no watermark.
+    pub(super) fn of_all_rows(mut self) -> Self {
+        self.rows = Chunk::default();
+        self.batches.iter_mut().for_each(|it| it.new_keys = None);
+        self
+    }
+
     pub(super) fn groups_all_keys(&self) -> bool {
         !self.scans.is_empty() && self.batches.iter().any(|it| it.new_keys.is_none())
     }

@@ -227,7 +227,7 @@ pub(super) async fn survey(
     );
     view.warnings.extend(deduplication::warning(first.tables));
     view.warnings.extend(statement_warnings(first.tables));
-    refusals.extend(copies.check(&scene, &method, view).await.err());
+    refusals.extend(copies.check(&scene, &mut method, view).await.err());
     view.warnings.extend(costs::warnings(port, request, &method, &copiers).await?);
     if sample.is_none() {
         let largest = copiers.iter().max_by_key(|it| it.tables.old.parts.rows()).unwrap_or(first);

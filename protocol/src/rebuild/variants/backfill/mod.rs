@@ -12,6 +12,7 @@ mod select;
 mod source;
 #[cfg(test)]
 mod tests;
+mod values;
 
 use crate::observation::rebuild::Table;
 use crate::rebuild::candidate::mapping::{Inserted, Mapping, Source};
@@ -45,6 +46,7 @@ use source::Reading;
 use std::collections::BTreeSet;
 
 const ALSO_UNGUARDED: &str = "With LostHistory, nothing checks for history that only the target has. List such partitions in spec.backfill.keepPartitions.";
+const REGROUPED: &str = "the backfill groups larger batches than your inserts, so the table gets fewer rows; aggregate them again when you read";
 
 impl Feed {
     /// Gives the error for a total that has overflowed its type, in the view's query or in a summed column of the new table.
@@ -114,6 +116,8 @@ pub(crate) struct Backfill<'a> {
     pub(crate) accepted: &'a BTreeSet<Risk>,
     /// The tables that any view reads besides its own source.
     pub(crate) lookups: &'a [TableName],
+    /// The target's columns whose stored values the backfill replaces. It is empty if the target has no rows outside of `kept`.
+    pub(crate) replaced: Vec<String>,
     pub(crate) refusals: Vec<Finding>,
 }
 
@@ -143,9 +147,6 @@ impl Backfill<'_> {
         method.warnings.extend(
             BTreeSet::from_iter(methods.iter().flat_map(|it| it.warnings.clone())).into_iter().take(8),
         );
-        method.warnings.extend(method.mapping.new.arbitrary_columns().map(|names| {
-            format!("merges keep any one value of a key's rows in these columns, so the backfill may keep another: {}", names.join(", "))
-        }));
         if !self.kept.is_empty() {
             let ids = Vec::from_iter(self.kept.iter().map(String::as_str)).join(",");
             method
@@ -254,11 +255,12 @@ impl Backfill<'_> {
         self.refusals.extend(overflow::objection(&tokens, select).map(|why| refused(name, why)));
         self.check_columns(view, &mapping, &feed);
         self.check_the_split(grouping, &mapping, &feed);
+        let warnings = self.check_values(view, &reading, &feed);
         Ok(Method {
             unit: Unit::of(source),
             scans: Vec::from_iter(self.check_the_order(&mapping, &feed, sharding.is_some())),
             criteria: Criteria::of_view(source, new),
-            warnings: warnings(view, &reading, &feed),
+            warnings,
             destination: sharding.map(Destination::ByKey).unwrap_or_default(),
             mapping,
             input: Input::View(Box::new(feed)),
@@ -315,6 +317,35 @@ impl Backfill<'_> {
         self.risks(&feed.view, Risk::OtherBatches, &why);
     }
 
+    /// Asks for a risk if stored values may change, although the source has all its rows. Gives the view's warnings, which also cover
+    /// the columns and tables that have no values yet.
+    fn check_values(&mut self, view: &View<'_>, reading: &Reading<'_>, feed: &Feed) -> Vec<String> {
+        let Reading { grouping, source, mapping: Mapping { new, .. }, .. } = reading;
+        let mut replaced = new.stored_columns();
+        replaced.retain(|it| self.replaced.contains(&it.name));
+        let changes = values::changes(view.text, reading, feed, &replaced).join("; ");
+        if !changes.is_empty() {
+            let why = format!(
+                "the table has rows whose values may change, because {changes}; list the partitions that have rows in spec.backfill.keepPartitions"
+            );
+            self.risks(&feed.view, Risk::RecomputedValues, &why);
+        }
+        let mut warnings = values::changes(view.text, reading, feed, &new.stored_columns());
+        for Column { name, .. } in view.output.iter().filter(|it| grouping.rounds(it, source)) {
+            let cause = format!(
+                "a view cuts the fraction off each insert's sum in {name}, and the backfill off larger sums, so it can give more"
+            );
+            if self.replaced.contains(name) {
+                self.risks(&feed.view, Risk::OtherBatches, &format!("{cause}; store the fraction"));
+            }
+            warnings.push(cause);
+        }
+        if feed.groups_rows && !new.merges_rows() {
+            warnings.push(REGROUPED.to_owned());
+        }
+        warnings
+    }
+
     /// Gives the scan that shows whether the order of the inserts decides which row a ReplacingMergeTree keeps.
     fn check_the_order(&mut self, mapping: &Mapping, feed: &Feed, crosses_shards: bool) -> Option<Scan> {
         let new = &mapping.new;
@@ -361,32 +392,4 @@ fn functions(text: &str, stamps: bool, mapping: &Mapping, computed: &[&Column]) 
     all.extend(computed.iter().filter(|it| it.is_alias()).flat_map(|it| walk::functions(&it.default)));
     all.retain(|it| !is_steady(it));
     all
-}
-
-fn warnings(view: &View<'_>, reading: &Reading<'_>, feed: &Feed) -> Vec<String> {
-    let Reading { grouping, source, mapping: Mapping { new, .. }, .. } = reading;
-    let rounded = view.output.iter().find(|output| grouping.rounds(output, source)).map(|Column { name, .. }| {
-        format!("a view cuts the fraction off each insert's sum in {name}, and the backfill off larger sums, so it can give more")
-    });
-    let stamped = format!("these columns get the time of the backfill: {}", feed.stamped.join(", "));
-    let regrouped = "the backfill groups larger batches than your inserts, so the table gets fewer rows; aggregate them again when you read";
-    let lookups = "a JOIN, a subquery or a dictionary gives today's values, also for old rows";
-    let all = [
-        rounded,
-        (!feed.stamped.is_empty()).then_some(stamped),
-        (feed.groups_rows && !new.merges_rows()).then(|| regrouped.to_owned()),
-        looks_up(view.text).then(|| lookups.to_owned()),
-    ];
-    all.into_iter().flatten().collect()
-}
-
-/// Whether a view's query may read more than its source table, through a JOIN, a subquery or a dictionary.
-fn looks_up(text: &str) -> bool {
-    let tokens = tokenize(text).unwrap_or_default();
-    let joins = tokens.windows(2).any(|it| it[1].is_word("JOIN") && !it[0].is_word("ARRAY"));
-    let has_subquery =
-        tokens.iter().filter(|it| it.is_word("FROM")).count() > 1 && query::tables(text).len() > 1;
-    joins
-        || has_subquery
-        || walk::functions(text).iter().any(|it| it.starts_with("dict") || it.starts_with("joinGet"))
 }

@@ -1,7 +1,7 @@
 //! Tests which entries of `spec.accept` a backfill needs for each kind of view.
 
 use super::*;
-use Risk::{Deduplication, LostHistory, OtherBatches};
+use Risk::{Deduplication, LostHistory, OtherBatches, RecomputedValues};
 
 /// Each table has the columns `k`, `d`, `n` and `v` of 64 bits, and `s` of 16.
 fn table(engine: &str, key: &str) -> (Table, Structure) {
@@ -21,6 +21,11 @@ fn table(engine: &str, key: &str) -> (Table, Structure) {
 }
 
 fn refusals(source: &str, target: (&str, &str), text: &str) -> Vec<Finding> {
+    refusals_with_values(source, target, text, &[])
+}
+
+/// The target has values in the `replaced` columns.
+fn refusals_with_values(source: &str, target: (&str, &str), text: &str, replaced: &[&str]) -> Vec<Finding> {
     let ((source, structure), (target, own)) = (table(source, "k, d"), table(target.0, target.1));
     let route = Route { view: TableName::default(), source: source.name.clone(), through: None };
     let output = reads(text.split(" FROM").next().unwrap(), &own.columns).into_iter().cloned().collect();
@@ -34,9 +39,15 @@ fn refusals(source: &str, target: (&str, &str), text: &str) -> Vec<Finding> {
         zones: [].into(),
     };
     let aggregates =
-        &["sum", "sumwithoverflow", "count", "min", "max", "uniq", "avg"].map(str::to_owned).into();
-    let mut backfill =
-        Backfill { kept: &[].into(), aggregates, accepted: &[].into(), lookups: &[], refusals: Vec::new() };
+        &["sum", "sumwithoverflow", "count", "min", "max", "uniq", "avg", "any"].map(str::to_owned).into();
+    let mut backfill = Backfill {
+        kept: &[].into(),
+        aggregates,
+        accepted: &[].into(),
+        lookups: &[],
+        replaced: replaced.iter().map(|it| (*it).to_owned()).collect(),
+        refusals: Vec::new(),
+    };
     let judged =
         backfill.method(&view, &Side::of(&target, &own, ErrorCode::TargetInvalid).unwrap(), prefix(0));
     backfill.refusals.into_iter().chain(judged.err()).collect()
@@ -112,6 +123,30 @@ fn a_view_needs_exactly_the_risks_of_its_shape() {
         let endings = Vec::from_iter(found.iter().map(|it| it.message.rsplit(", or ").next().unwrap()));
         let wanted = Vec::from_iter(risks.iter().map(|risk| format!("add {risk} to spec.accept")));
         assert_eq!(endings, wanted, "{source} into {target:?}: {text}");
+    }
+}
+
+// proves: Y-12
+#[test]
+fn stored_values_that_may_change_need_a_risk() {
+    let (plain, sums) = (("MergeTree", "k"), ("SummingMergeTree(n)", "k"));
+    for (target, text, may_change) in [
+        (plain, "SELECT k, n FROM db.t AS t INNER JOIN db.u AS u ON t.k = u.k", true),
+        (plain, "SELECT k, n FROM db.t WHERE k IN (db.u)", true),
+        (plain, "SELECT k, n FROM db.t WHERE k IN (SELECT k FROM db.u)", true),
+        (plain, "SELECT k, dictGet('db.u', 'n', k) AS n FROM db.t", true),
+        (plain, "SELECT k, now() AS n FROM db.t", true),
+        (plain, "SELECT k, any(n) AS n FROM db.t GROUP BY k", true),
+        (sums, "SELECT k, n, v FROM db.t", true),
+        (sums, "SELECT k, n FROM db.t", false),
+        (plain, "SELECT k, n FROM db.t AS t ARRAY JOIN t.list AS n WHERE k IN (1.5, 2)", false),
+        (plain, "SELECT k, n FROM (SELECT k, n FROM db.t) AS t CROSS JOIN numbers(3) AS u", false),
+        (plain, "SELECT k, now() AS d FROM db.t", false),
+    ] {
+        let found = refusals_with_values("MergeTree", target, text, &["k", "n", "v"]);
+        let named = Vec::from_iter(found.iter().map(|it| it.message.contains(&RecomputedValues.to_string())));
+        assert_eq!(named, Vec::from_iter(may_change.then_some(true)), "{text}");
+        assert_eq!(refusals("MergeTree", target, text), [], "{text}");
     }
 }
 

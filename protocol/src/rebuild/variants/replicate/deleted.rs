@@ -12,21 +12,25 @@ use crate::types::rule::Rule;
 /// A dropped partition, a TRUNCATE, or a DELETE from before a restore leaves no trace.
 pub(crate) const WARNING: &str = "a row that was deleted or dropped on one copy comes back if another copy still has it, such as a restored backup";
 
-/// Fails if this copy, whose shard has the same keys on several copies, may have had a DELETE.
-pub(crate) fn check(server: &str, table: &Side, parts: &Parts, finished: &[Mutation]) -> Result<(), Finding> {
-    let why = if finished.iter().any(Mutation::may_delete) || parts.list.iter().any(|it| it.is_masked) {
-        "has had a DELETE"
+/// Says why this copy may have had a DELETE, if it may.
+pub(crate) fn sign(table: &Side, parts: &Parts, finished: &[Mutation]) -> Option<&'static str> {
+    if finished.iter().any(Mutation::may_delete) || parts.list.iter().any(|it| it.is_masked) {
+        Some("has had a DELETE")
     } else if parts.mutating || parts.has_patches || finished.len() >= MUTATIONS_KEPT {
-        "may have had a DELETE that system.mutations does not list as done"
+        Some("may have had a DELETE that system.mutations does not list as done")
     } else if table.cleans_up && table.tombstone().is_some() {
-        "may have had its deleted rows cleaned up"
+        Some("may have had its deleted rows cleaned up")
     } else {
-        return Ok(());
-    };
+        None
+    }
+}
+
+/// Gives the error for copies that share keys although one may have had a DELETE. `listing` ends its message.
+pub(crate) fn refused(why: &str, listing: &str) -> Finding {
     let message = format!(
-        "target: the copies share keys, and the one on {server} {why}, so the others may bring deleted rows back; once those are gone from all, add RepeatedRows to spec.accept"
+        "target: the copies share keys, and {why}, so the others may bring deleted rows back; once those are gone from all, add RepeatedRows to spec.accept{listing}"
     );
-    Err(Rule::Y21.blocks(ErrorCode::RowCountMismatch, message).remedied(
+    Rule::Y21.blocks(ErrorCode::RowCountMismatch, message).remedied(
         "DELETE on the other copies the rows that are not to come back. If a copy has nothing but a restored backup, empty it instead with ALTER TABLE … DROP PARTITION ALL, which needs no risk.",
-    ))
+    )
 }

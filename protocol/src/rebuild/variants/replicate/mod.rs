@@ -56,8 +56,8 @@ impl Copies {
         }
     }
 
-    /// Turns `method` into a union of these copies. It does not depend on which copies have rows, because that can change.
-    pub(crate) fn extend(self, method: &mut Method, snapshot: &TableSnapshot) {
+    /// Turns `method` into a union of these copies. Only its scans depend on which copies have rows, because that can change.
+    pub(crate) fn extend(self, method: &mut Method, snapshot: &TableSnapshot, deduplicates: bool) {
         let table = &method.mapping.new;
         if table.version().is_some() {
             let stamped = stamps::stamped(snapshot.servers.iter().flat_map(|it| &it.tables));
@@ -68,13 +68,14 @@ impl Copies {
         }
         if !keeps_the_last(table) {
             // The copies were meant to be one table, so the engine merges their rows as it does those of one copy.
-            method.pool_keys(true);
+            // That needs `Deduplication` only if it would drop a value that no version has replaced.
+            method.pool_keys(deduplicates || table.arbitrary_columns().is_none() || self.rivals().is_empty());
         } else if !needs_an_order(table) {
             // Rows with the same key are equal, so no scan is needed.
             method.criteria.regroups = true;
         }
         method.warnings.extend(method.mapping.new.arbitrary_columns().map(|names| {
-            format!("for a key that several copies have, merges keep any one value of {}", names.join(", "))
+            format!("for a key that several copies have, merges keep any one value of {}; if those differ, that needs Deduplication", names.join(", "))
         }));
         method.warnings.push(NO_WAY_BACK.to_owned());
         method.input = Input::Copies(self);

@@ -1,14 +1,16 @@
 //! Decides what rows that several copies have mean for their union, in which such a row would count more than once (Y-21).
 
-use super::{needs_an_order, stamps};
+use super::{deleted, needs_an_order, stamps};
 use crate::observation::rebuild::TableSnapshot;
 use crate::rebuild::comparison::criteria::{Aggregate, Content};
+use crate::rebuild::comparison::identity::Scan;
 use crate::rebuild::method::Method;
 use crate::rebuild::method::copies::{Copies, PlainCopy};
 use crate::rebuild::table::column::Column;
-use crate::rebuild::table::expression::names;
-use crate::rebuild::table::side::Family;
+use crate::rebuild::table::expression::{names, reads};
+use crate::rebuild::table::side::{Family, Side};
 use crate::sql::data_type::Type;
+use crate::sql::quoting::identifier;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
@@ -21,6 +23,7 @@ pub const RUN_ROWS: u64 = 1_024;
 /// Copies count as equal if this share of their sampled rows is on another copy as often, in percent.
 const EQUAL_PERCENT: u64 = 90;
 const KEEP_ONE: &str = "Have each row inserted on one replica only. Give one replica the rows of the shared partitions that only the others have, and then drop those partitions on the others, with ALTER TABLE … DROP PARTITION. See docs/guides/replicate.md.";
+const UNINDEXED: &str = "the sorting key does not find a row on another copy, so the check of new rows reads every copy; if that is too slow for the pause, raise maxPauseSeconds, or stop the writers for the switch";
 
 /// A query that takes a sample of every copy, and looks for its rows on the others.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -110,10 +113,47 @@ impl Probe {
         }
     }
 
+    /// Makes `method` look for every row on the other copies before it copies that row, because a sample misses a few. Gives a
+    /// warning if that is slow even for a few rows.
+    pub(crate) fn add_scan(&self, method: &mut Method) -> Option<&'static str> {
+        let (key, columns) = match &self.sameness {
+            Sameness::Columns(columns) => (Vec::new(), columns.clone()),
+            Sameness::Key(key) => (key.clone(), Vec::new()),
+            // Merges hide which rows the totals have counted, so these need `RepeatedRows` in any case.
+            Sameness::Totals { .. } => return None,
+        };
+        let table = &method.mapping.old;
+        let same = Vec::from_iter(columns.iter().map(|it| identifier(&it.name)).chain(key.clone()));
+        let indexed = indexed_elements(table, &same);
+        let is_slow =
+            method.has_nullable_key() || indexed.is_empty() || indexed.first() != table.sorting_key.first();
+        method.scans.push(Scan::Shared { key, columns, indexed });
+        is_slow.then_some(UNINDEXED)
+    }
+
     /// Whether a row that the sample finds twice is sure to falsify a result. Extremes and distinct counts stay the same.
     pub(crate) fn shows_harm(&self) -> bool {
         !matches!(&self.sameness, Sameness::Totals { sums, .. } if sums.is_empty())
     }
+}
+
+/// The elements of the table's keys that are equal for rows which agree in `same`. Floats are left out, because no index finds NaN.
+fn indexed_elements(table: &Side, same: &[String]) -> Vec<String> {
+    let has_floats = |it: &str| reads(it, &table.columns).iter().any(|it| it.data_type.contains("Float"));
+    let of_partition = table.partition_key.iter().filter(|it| !table.ascending_key().contains(it));
+    let elements = table.ascending_key().iter().chain(of_partition);
+    elements.filter(|it| table.follows_from(it, same) && !has_floats(it)).cloned().collect()
+}
+
+/// Gives the error for rows, or for keys, that a [`Scan::Shared`] has found. `listing` ends its message.
+pub(crate) fn found_by_the_scan(are_keys: bool, listing: &str) -> Finding {
+    if are_keys {
+        return deleted::refused("one of them may have had a DELETE", listing);
+    }
+    let message = format!(
+        "target: some rows are on another copy too, and the new table would have them once for each; if that is meant, add RepeatedRows to spec.accept{listing}"
+    );
+    Rule::Y21.blocks(ErrorCode::RowCountMismatch, message).remedied(KEEP_ONE)
 }
 
 /// Gives the preview's line about one copy.

@@ -1,6 +1,6 @@
 //! Finds the views of a backfill, and what refuses them (Y-12).
 
-use super::history::guarded_history;
+use super::history::{guarded_history, replaces_rows};
 use super::rebalance::try_sharding;
 use crate::admission::activity::{ActivityAnswer, Inlets};
 use crate::driver::rebuild::failure::refused as failed;
@@ -14,6 +14,7 @@ use crate::observation::rebuild::{Server, SnapshotRequest, Table};
 use crate::rebuild::chunks::chunk::Chunk;
 use crate::rebuild::chunks::sources;
 use crate::rebuild::method::Method;
+use crate::rebuild::risk::Risk;
 use crate::rebuild::table::query;
 use crate::rebuild::table::side::Structure;
 use crate::rebuild::variants::backfill::{Backfill, View, all_at_once, check_text, refused};
@@ -105,8 +106,12 @@ pub(super) async fn extend(
     let server = scene.pairs()?[0].server;
     let reader = Reader { port, method, server };
     let own_zone = reader.ask().text(TextOf::OwnZone).await.map_err(|it| reader.refused(it))?;
+    let kept = &request.flow.origin.views().cloned().unwrap_or_default();
+    let has_rows = scene.pairs()?.iter().any(|it| replaces_rows(it, kept));
+    let replaced = method.mapping.old.stored_columns().into_iter().filter(|_| has_rows);
     let mut backfill = Backfill {
-        kept: &request.flow.origin.views().cloned().unwrap_or_default(),
+        kept,
+        replaced: replaced.map(|it| it.name.clone()).collect(),
         aggregates: &described.aggregates,
         accepted: &request.accepted,
         lookups,
@@ -129,7 +134,13 @@ pub(super) async fn extend(
         guarded_history(request, method).map(|it| it.uncompared.join(", ")).filter(|it| !it.is_empty());
     method.warnings.extend(columns.map(|it| format!("the history of these columns is not compared: {it}")));
     let unfired = "views that read the table are not fired, so these may need a backfill next";
-    method.warnings.extend(listed(unfired, &scene.inlets.fed_by_end()));
+    if let Some(warning) = listed(unfired, &scene.inlets.fed_by_end()) {
+        if !request.accepted.contains(&Risk::StaleViews) {
+            let message = format!("backfill: {warning}; add StaleViews to spec.accept");
+            refusals.push(Rule::Y12.blocks(ErrorCode::DependentsPresent, message));
+        }
+        method.warnings.push(warning);
+    }
     method.each().filter_map(|it| it.destination.sharding()).map(|it| scene.digest_of(it)).collect()
 }
 

@@ -7,6 +7,7 @@ use crate::driver::rebuild::reader::Reader;
 use crate::driver::rebuild::request::Request;
 use crate::driver::rebuild::survey::scene::Scene;
 use crate::driver::rebuild::survey::writers::Writers;
+use crate::rebuild::changes::Partitions;
 use crate::rebuild::chunks::chunk::Ranges;
 use crate::rebuild::chunks::sources;
 use crate::rebuild::comparison::division::Keys;
@@ -21,6 +22,11 @@ const KEEP_TOO: &str =
 
 pub(super) fn guarded_history<'a>(request: &Request, method: &'a Method) -> Option<&'a History> {
     method.recomputation().filter(|_| request.guards_history()).map(|it| &it.history)
+}
+
+/// Whether this server's target has rows outside of the kept partitions.
+pub(super) fn replaces_rows(pair: &Pair<'_>, kept: &Partitions) -> bool {
+    pair.tables.old.parts.list.iter().any(|it| !kept.contains(&it.partition))
 }
 
 /// Finds a loss of history that the comparison of totals could miss. As far as that comparison can still name the partitions to keep, the
@@ -39,11 +45,9 @@ pub(in crate::driver::rebuild::survey) async fn check_history(
         return Ok(direct_insert);
     }
     let ask = sources::request(&request.names, scene.flow.origin.routes());
-    let replaces_rows =
-        |pair: &Pair<'_>| pair.tables.old.parts.list.iter().any(|it| !history.kept.contains(&it.partition));
     let copiers = Pair::first_of_groups(&scene.pairs()?);
     // The source on one shard may have fed the target on another.
-    if !copiers.iter().any(replaces_rows) {
+    if !copiers.iter().any(|it| replaces_rows(it, &history.kept)) {
         return Ok(direct_insert);
     }
     for Pair { server, tables } in copiers {

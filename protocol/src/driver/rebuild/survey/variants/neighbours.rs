@@ -15,17 +15,18 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The status has room for 16 warnings.
 const LINES_MAX: usize = 9;
 const JUDGED_MAX: usize = 64;
+pub(super) const WRONG_JOINS: &str = "local joins with these tables are wrong until you rebalance them too";
 
-pub(super) async fn warnings(scene: &Scene<'_, impl Tables>, sharding: &Sharding) -> Vec<String> {
-    let neighbours = sharding.neighbours(&scene.inlets, &scene.activity);
+pub(super) async fn warnings(
+    scene: &Scene<'_, impl Tables>,
+    sharding: &Sharding,
+    neighbours: &Neighbours,
+) -> Vec<String> {
     let mut all = Vec::from_iter(listed(
         "inserts through these tables still follow another sharding key",
         &neighbours.misrouting,
     ));
-    all.extend(listed(
-        "local joins with these tables are wrong until you rebalance them too",
-        &neighbours.alike,
-    ));
+    all.extend(listed(WRONG_JOINS, &neighbours.alike));
     let mut followers = &neighbours.alike | &fed(scene);
     if sharding.weights.contains(&0) {
         followers.extend(
@@ -39,7 +40,7 @@ pub(super) async fn warnings(scene: &Scene<'_, impl Tables>, sharding: &Sharding
     let mut judged = Vec::from_iter(followers.iter().take(JUDGED_MAX).cloned());
     // More tables lead into a view's target than into its source, so sources come first.
     judged.sort_by_cached_key(|it| Inlets::of(it.clone(), &scene.activity.members).tables().count());
-    let lines = judge(scene, &neighbours, &judged).await;
+    let lines = judge(scene, neighbours, &judged).await;
     let lines = lines
         .unwrap_or_else(|why| vec![format!("the tables that must follow were not judged: {}", why.message)]);
     let more = lines.len().saturating_sub(LINES_MAX) + followers.len() - judged.len();

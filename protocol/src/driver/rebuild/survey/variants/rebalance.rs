@@ -5,11 +5,11 @@ use crate::driver::rebuild::failure;
 use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::{ChecksumOf, Description, Queries, Rows, Tables};
 use crate::driver::rebuild::reader::{NOT_DETERMINISTIC, Reader};
-use crate::driver::rebuild::survey::scene::Scene;
+use crate::driver::rebuild::survey::scene::{Scene, listed};
 use crate::rebuild::method::Method;
 use crate::rebuild::risk::Risk;
 use crate::rebuild::space::storage::Storage;
-use crate::rebuild::variants::rebalance::refused;
+use crate::rebuild::variants::rebalance::{check_routes, refused};
 use crate::record::rebuild::StoredSharding;
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
@@ -37,13 +37,17 @@ pub(super) async fn extend(
     {
         return Err(refused(distributed, why));
     }
+    let beside = sharding.neighbours(&scene.inlets, &scene.activity);
+    check_routes(&method.mapping.new, distributed, &beside.misrouting)?;
     if !request.accepted.contains(&Risk::MixedReads) {
-        let message = format!("rebalance: {MIXED_READS}; add MixedReads to spec.accept");
+        let joins = listed(neighbours::WRONG_JOINS, &beside.alike).map(|it| format!(", and {it}"));
+        let message =
+            format!("rebalance: {MIXED_READS}{}; add MixedReads to spec.accept", joins.unwrap_or_default());
         return Err(Rule::Y14.blocks(ErrorCode::DependentsPresent, message));
     }
     sharding.share_out(storage, &Vec::from_iter(copiers.iter().map(|it| &it.server.uuid)));
     let design = scene.digest_of(&sharding)?;
-    let warnings = neighbours::warnings(scene, &sharding).await;
+    let warnings = neighbours::warnings(scene, &sharding, &beside).await;
     sharding.extend(method, request.accepted.contains(&Risk::Deduplication));
     method.warnings.push(MIXED_READS.to_owned());
     method.warnings.extend(warnings);

@@ -22,11 +22,14 @@ use crate::rebuild::variants::replicate::obstacles::{
     check_database, check_keeper_paths, check_not_refreshable, check_not_replaced,
 };
 use crate::rebuild::variants::replicate::readers::{Surroundings, logged_warning, tables_around};
-use crate::rebuild::variants::replicate::shared::{self, Overlap, Probe};
+use crate::rebuild::variants::replicate::shared::{self, Overlap, Probe, Sameness};
+use crate::record::rebuild::Rebuild;
 use crate::types::canonical::Digest;
+use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::{Names, ServerUuid};
-use std::collections::{BTreeMap, BTreeSet};
+use crate::types::rule::Rule;
+use std::collections::BTreeMap;
 
 /// A sample holds for this many times as long as it took, so that sampling is a small part of the work on any table.
 const VALID_TIMES: u64 = 20;
@@ -47,7 +50,7 @@ pub(super) async fn extend(
         return Ok(false);
     }
     copies.add_up(storage);
-    copies.extend(method, &scene.snapshot);
+    copies.extend(method, &scene.snapshot, scene.request.accepted.contains(&Risk::Deduplication));
     Ok(true)
 }
 
@@ -59,20 +62,19 @@ pub(in crate::driver::rebuild::survey) struct CopyChecks {
     valid_until_ms: u64,
     /// The parts of each copy at that time. While they stay, the sample holds for any time.
     sampled: Vec<Digest>,
-    /// The users whose logged queries have read every copy. One process reads them once.
-    logged_readers: Option<BTreeSet<String>>,
 }
 
 impl CopyChecks {
-    /// Fails if the union would give wrong rows or wrong results. It gives the view the rows of each copy in any case.
+    /// Fails if the union would give wrong rows or wrong results. It gives the view the rows of each copy in any case, and `method`
+    /// the scan for the shared rows that the sample has missed.
     pub(in crate::driver::rebuild::survey) async fn check(
         &mut self,
         scene: &Scene<'_, impl ReadPorts>,
-        method: &Method,
+        method: &mut Method,
         view: &mut View,
     ) -> Result<(), Finding> {
         let copies = match &method.input {
-            Input::Copies(copies) => copies,
+            Input::Copies(copies) => &copies.clone(),
             Input::Target | Input::Kept(_) | Input::View(_) => return Ok(()),
         };
         let probe = Probe::of(method, copies, &scene.snapshot);
@@ -86,44 +88,48 @@ impl CopyChecks {
         });
         view.copies = lines.collect();
         checked?;
-        if self.logged_readers.is_none() {
-            let since_ms = scene.snapshot.taken_ms().saturating_sub(LOGGED_MS);
-            self.logged_readers =
-                Some(scene.port.readers_of_all_replicas(&scene.request.names, since_ms).await?);
+        if !view.record.as_ref().is_some_and(Rebuild::has_begun) {
+            view.warnings.extend(check_logged_readers(scene).await?);
         }
-        view.warnings.extend(self.logged_readers.as_ref().and_then(logged_warning));
         if self.overlaps.is_empty() {
             return Ok(());
         }
         view.warnings.extend(shared::left_out_warning(method, &probe));
         let accepts_repeats = scene.request.accepted.contains(&Risk::RepeatedRows);
+        let mut has_deletes = false;
         if method.mapping.old.family == Family::Replacing {
             view.warnings.push(deleted::WARNING.to_owned());
-            if !accepts_repeats {
-                self.check_deletes(scene, method, copies).await?;
-            }
+            has_deletes = !accepts_repeats && self.check_deletes(scene, method, copies).await?;
+        }
+        // Rows that replace each other merge without harm, unless one copy has deleted some.
+        if !accepts_repeats && (has_deletes || !matches!(probe.sameness, Sameness::Key(_))) {
+            view.warnings.extend(probe.add_scan(method).map(str::to_owned));
         }
         shared::check_overlaps(method, copies, &probe, &self.overlaps, accepts_repeats)
     }
 
-    /// Fails if a copy has had a DELETE, and shares keys with another that may still have the deleted rows.
+    /// Says whether a copy may have had a DELETE while another of its shard has rows. Fails if the sample shows that they share keys,
+    /// because the other may then still have the deleted rows.
     async fn check_deletes(
         &self,
         scene: &Scene<'_, impl ReadPorts>,
         method: &Method,
         copies: &Copies,
-    ) -> Result<(), Finding> {
+    ) -> Result<bool, Finding> {
+        let mut has_deletes = false;
         for pair in scene.pairs()? {
             let (server, copy) = (pair.server, pair.tables.old);
-            let shares_keys = |(other, overlap): (&ServerUuid, &Overlap)| {
-                overlap.shared > 0 && copies.are_in_one_shard(&server.uuid, other)
-            };
-            if self.overlaps.iter().any(shares_keys) {
-                let finished = scene.port.finished_mutations(&server.uuid, &copy.name).await?;
-                deleted::check(&server.label, &method.mapping.old, &copy.parts, &finished)?;
+            let of_its_shard =
+                self.overlaps.iter().filter(|(other, _)| copies.are_in_one_shard(&server.uuid, other));
+            let Some(shared) = of_its_shard.map(|(_, it)| it.shared).max() else { continue };
+            let finished = scene.port.finished_mutations(&server.uuid, &copy.name).await?;
+            let Some(sign) = deleted::sign(&method.mapping.old, &copy.parts, &finished) else { continue };
+            if shared > 0 {
+                return Err(deleted::refused(&format!("the one on {} {sign}", server.label), ""));
             }
+            has_deletes = true;
         }
-        Ok(())
+        Ok(has_deletes)
     }
 
     async fn sample(
@@ -153,6 +159,21 @@ impl CopyChecks {
         self.sampled = parts;
         self.valid_until_ms = begun_ms + VALID_TIMES * (port.now().boot_ms - begun_ms);
         Ok(())
+    }
+}
+
+/// Fails if logged queries have added up the rows of all copies. Gives a warning instead if `MixedReads` is accepted.
+async fn check_logged_readers(scene: &Scene<'_, impl ReadPorts>) -> Result<Option<String>, Finding> {
+    let since_ms = scene.snapshot.taken_ms().saturating_sub(LOGGED_MS);
+    let users = scene.port.readers_of_all_replicas(&scene.request.names, since_ms).await?;
+    match logged_warning(&users) {
+        Some(warning) if !scene.request.accepted.contains(&Risk::MixedReads) => {
+            let message = format!(
+                "dependents: {warning}; plan to change those queries at the switch, and add MixedReads to spec.accept"
+            );
+            Err(Rule::Y21.blocks(ErrorCode::DependentsPresent, message))
+        }
+        warning => Ok(warning),
     }
 }
 
