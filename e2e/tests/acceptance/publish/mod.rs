@@ -28,7 +28,8 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use tokio::io::AsyncReadExt;
 
-pub const AREA: &[&[Case]] = &[CASES, answers::CASES, formats::CASES, secrets::CASES, sources::CASES, spellings::CASES, writes::CASES];
+pub const AREA: &[&[Case]] =
+    &[CASES, answers::CASES, formats::CASES, secrets::CASES, sources::CASES, spellings::CASES, writes::CASES];
 
 const CASES: &[Case] = &[
     case("publish_sums_up_on_a_terminal", 2, |s| Box::pin(on_a_terminal(s))),

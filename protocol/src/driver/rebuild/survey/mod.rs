@@ -226,7 +226,7 @@ pub(super) async fn survey(
         method.warnings.iter().cloned().chain(of_distributed).chain(too_large_to_drop).chain(of_threads),
     );
     view.warnings.extend(statement_warnings(first.tables));
-    refusals.extend(copies.check(&scene, &method, view).await.err());
+    refusals.extend(copies.check(&scene, &mut method, view).await.err());
     view.warnings.extend(costs::warnings(port, request, &method, &copiers).await?);
     if sample.is_none() {
         let largest = copiers.iter().max_by_key(|it| it.tables.old.parts.rows()).unwrap_or(first);
