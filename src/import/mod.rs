@@ -5,8 +5,8 @@
 //! and copies those that differ. In the end each working table becomes a candidate, which the command publishes.
 //!
 //! `rules/` decides. Of the files that ask servers, `end` is what `source` and `destination` share, `survey` refuses before anything
-//! changes, with the help of `expiry`, `policies` and `settings`, `table` copies and compares,
-//! `quiet` waits for the source's last rows, and `turn` keeps two runs apart.
+//! changes, `table` copies and compares, `quiet` waits for the source's last rows, and `turn` keeps two runs apart. `expiry`, `policies`
+//! and `settings` serve the survey.
 
 mod destination;
 mod end;

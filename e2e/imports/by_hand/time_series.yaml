@@ -1,7 +1,7 @@
 steps:
   - old: |
       CREATE TABLE events ENGINE = MergeTree ORDER BY id AS SELECT number AS id FROM numbers(10);
-      CREATE TABLE metrics ENGINE = TimeSeries SETTINGS allow_experimental_time_series_table = 1;
+      CREATE TABLE metrics ENGINE = TimeSeries COMMENT 'of Prometheus' SETTINGS allow_experimental_time_series_table = 1;
       INSERT INTO FUNCTION timeSeriesData($db.metrics) SELECT generateUUIDv4(), now64(), 1
   - run: import $db --finish --yes
     refuses: [[metrics, TimeSeries, --skip metrics]]

@@ -18,7 +18,7 @@ steps:
     refuses: [[row policy tenant, ":$new_2_tcp_port"]]
   - new_2: *policy
   - run: import $db --finish --yes
-  - new_each: REVOKE SELECT ON system.row_policies FROM $author
+  - new_each: REVOKE SHOW ROW POLICIES ON *.*, SELECT ON system.row_policies FROM $author
   - run: import $db --dry-run
     refuses: [[cannot tell, system.row_policies]]
   - old: |
