@@ -21,8 +21,5 @@ pub mod planner;
 #[doc(hidden)]
 pub mod presentation;
 pub mod receipts;
-mod released;
 mod telemetry;
 mod wait;
-
-pub use released::root::*;

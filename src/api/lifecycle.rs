@@ -1,8 +1,8 @@
 //! What an object says about how far it has come, and about its relation to other objects.
 
 use super::{
-    ClusterPublication, ClusterPublicationStatus, ConditionType, ExtendedCluster, ORPHAN_ANNOTATION, Outcome,
-    Phase, PublicationCluster, REQUEST_TABLE_LABEL, WITHDRAWN_LABEL, Word,
+    ClusterPublication, ClusterPublicationStatus, ConditionType, ORPHAN_ANNOTATION, Outcome, Phase,
+    PublicationCluster, REQUEST_TABLE_LABEL, WITHDRAWN_LABEL, Word,
 };
 use kube::ResourceExt;
 use kube::runtime::reflector::ObjectRef;
@@ -75,7 +75,7 @@ impl ClusterPublication {
     }
 
     /// The PublicationCluster that the object names.
-    pub(crate) fn cluster_ref(&self) -> ObjectRef<ExtendedCluster> {
+    pub(crate) fn cluster_ref(&self) -> ObjectRef<PublicationCluster> {
         let reference = &self.spec.cluster_ref;
         ObjectRef::new(&reference.name).within(reference.namespace_or(&self.namespace().unwrap_or_default()))
     }
@@ -94,12 +94,10 @@ impl ClusterPublication {
             && self.spec.database == other.spec.database
             && self.spec.target == other.spec.target
     }
-}
 
-impl super::ExtendedPublication {
     /// Y-3: whether it belongs to a rebuild that is running, for which other changes of the target wait.
     pub(crate) fn is_rebuilding(&self) -> bool {
-        self.additions().rebuild.is_some() && !self.is_finished() && !self.is_deleted()
+        self.spec.rebuild.is_some() && !self.is_finished() && !self.is_deleted()
     }
 
     /// Whether it has failed and left its candidate unused. After a statement, and in a rollback, the candidate's name may hold
@@ -107,7 +105,7 @@ impl super::ExtendedPublication {
     pub(crate) fn has_left_its_candidate(&self) -> bool {
         let status = self.status.as_ref().filter(|_| self.is_finished());
         status.is_some_and(|status| status.outcome == Some(Outcome::Failed) && status.dispatch_time.is_none())
-            && self.additions().restore.is_none()
+            && self.spec.restore.is_none()
     }
 }
 
@@ -117,17 +115,15 @@ impl PublicationCluster {
         let listed = self.annotations().get(ORPHAN_ANNOTATION);
         listed.is_some_and(|list| list.split(',').any(|id| id.trim() == operation))
     }
-}
 
-impl ExtendedCluster {
     /// whether the operator accepts other replicas without a verdict.
     pub(crate) fn follows_membership(&self) -> bool {
-        self.additions().membership == Some(super::Membership::Follow)
+        self.spec.membership == Some(super::Membership::Follow)
     }
 
     /// whether the operator finishes an interrupted swap without a verdict.
     pub(crate) fn repairs_automatically(&self) -> bool {
-        self.additions().recovery == Some(super::Recovery::Automatic)
+        self.spec.recovery == Some(super::Recovery::Automatic)
     }
 }
 

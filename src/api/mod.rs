@@ -10,7 +10,8 @@ use kube::CustomResourceExt;
 use publication_protocol::types::canonical::Canonical;
 
 pub(crate) mod combinations;
-mod extended;
+mod decode;
+pub(crate) mod digests;
 mod lifecycle;
 pub mod manifests;
 pub mod reason;
@@ -23,8 +24,7 @@ pub(crate) mod tracking;
 pub mod v1alpha1;
 pub mod vocabulary;
 
-pub(crate) use extended::Decode;
-pub use extended::{Extended, ExtendedCluster, ExtendedPublication, ExtendedSet, Extensible};
+pub(crate) use decode::{decode, is_written};
 pub(crate) use lifecycle::phase_name;
 pub use reason::{Reason, Word};
 pub(crate) use schema::spec_schema;
@@ -83,9 +83,9 @@ pub(crate) const WITHDRAWN_LABEL: &str = "clickhouse.dpone.dev/withdrawn";
 /// When a generated definition is not valid JSON, which would be a defect of this build.
 pub fn crds() -> Result<Vec<CustomResourceDefinition>, serde_json::Error> {
     [
-        schema::extended_crd::<PublicationCluster>()?,
-        schema::extended_crd::<ClusterPublication>()?,
-        schema::extended_crd::<PublicationVerdict>()?,
+        PublicationCluster::crd(),
+        ClusterPublication::crd(),
+        PublicationVerdict::crd(),
         PublicationApproval::crd(),
         set_schema::crd()?,
         TablePlacement::crd(),
@@ -112,18 +112,12 @@ pub fn is_true(conditions: &[Condition], kind: ConditionType) -> bool {
     conditions.iter().any(|c| c.type_ == kind.as_str() && c.status == "True")
 }
 
-/// What the API server shows until the operator has written a status. Without it, Helm and other users of kstatus take a
-/// new object for ready.
-pub(crate) fn unseen_status() -> serde_json::Value {
-    serde_json::json!({"observedGeneration": -1})
-}
-
 fn as_installed(crd: CustomResourceDefinition) -> Result<CustomResourceDefinition, serde_json::Error> {
     let mut value = serde_json::to_value(crd)?;
     strip_nullable(&mut value);
     let status = value.pointer_mut("/spec/versions/0/schema/openAPIV3Schema/properties/status");
     if let Some(status) = status.filter(|it| it["properties"]["observedGeneration"].is_object()) {
-        status["default"] = unseen_status();
+        status["default"] = decode::unseen_status();
     }
     serde_json::from_value(value)
 }

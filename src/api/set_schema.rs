@@ -1,12 +1,11 @@
 //! The CRD of a PublicationSet. Its tables get their schema from the ClusterPublication, so a field or a rule is written once.
 
-use super::schema::spec_schema;
+use super::schema::{SPEC, spec_schema};
 use super::{ClusterPublication, PublicationSet};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::CustomResourceExt;
 use serde_json::{Value, json};
 
-const SPEC: &str = "/spec/versions/0/schema/openAPIV3Schema/properties/spec";
 const RULES: &str = "x-kubernetes-validations";
 const ONCE: &str = "self.exists_one(b, a.database == b.database && a.target == b.target)";
 
@@ -20,8 +19,7 @@ pub(super) fn crd() -> serde_json::Result<CustomResourceDefinition> {
 
 /// The schema of a set's whole spec.
 pub(crate) fn set_spec_schema() -> serde_json::Result<Value> {
-    let mut crd = serde_json::to_value(PublicationSet::crd())?;
-    let mut spec = crd.pointer_mut(SPEC).map(Value::take).unwrap_or_default();
+    let mut spec = spec_schema::<PublicationSet>()?;
     let own: Vec<String> =
         spec["properties"].as_object().into_iter().flat_map(|o| o.keys().cloned()).collect();
     let tables = &mut spec["properties"]["tables"];

@@ -5,14 +5,12 @@
 //! and tells a set from a ClusterPublication of the same name.
 
 use super::{
-    ClusterPublication, ClusterPublicationSpec, ClusterPublicationStatus, ExtendedPublication, ExtendedSet,
-    PublicationKind, PublicationSetStatus, SetTable,
+    ClusterPublication, ClusterPublicationSpec, ClusterPublicationStatus, PublicationKind, PublicationSet,
+    PublicationSetStatus, SetTable,
 };
 use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::Resource;
-use publication_protocol::types::canonical::Canonical;
-use serde_json::json;
 
 /// The UID of the set and the table's index, if this is the UID of a set's table.
 pub(crate) fn table_of_set(uid: &str) -> Option<(&str, usize)> {
@@ -46,10 +44,11 @@ impl SetTable {
     }
 }
 
-impl ExtendedSet {
+impl PublicationSet {
     /// Each table, in the order of the spec.
-    pub(crate) fn tables(&self) -> Vec<ExtendedPublication> {
-        let invocation = self.invocation();
+    pub(crate) fn tables(&self) -> Vec<ClusterPublication> {
+        let invocation =
+            self.spec.invocation_id.as_ref().map(|id| super::digests::set_invocation(id, &self.spec.tables));
         let finished = self.status.as_ref().filter(|_| self.is_finished());
         let table = |at: usize| {
             let mut row = self
@@ -65,7 +64,7 @@ impl ExtendedSet {
     }
 
     /// The first table, with the status of the whole set.
-    pub(crate) fn as_whole(&self) -> ExtendedPublication {
+    pub(crate) fn as_whole(&self) -> ClusterPublication {
         self.view(0, self.spec.invocation_id.clone(), self.status.as_ref().map(PublicationSetStatus::summary))
     }
 
@@ -74,43 +73,39 @@ impl ExtendedSet {
         self.status.as_ref().is_some_and(|status| status.outcome.is_some()) && self.as_whole().is_finished()
     }
 
-    /// with another list of tables, the same `invocationId` makes other operations of all of them.
-    fn invocation(&self) -> Option<String> {
-        let id = self.spec.invocation_id.as_ref()?;
-        let mut tables = json!([self.spec.tables, self.additions().tables]);
-        tables.sort_all_objects();
-        Some(format!(
-            "set:{}",
-            Canonical::new("set-invocation/v1").text(id).text(&tables.to_string()).digest()
-        ))
-    }
-
     fn view(
         &self,
         at: usize,
         invocation_id: Option<String>,
         status: Option<ClusterPublicationStatus>,
-    ) -> ExtendedPublication {
-        let SetTable { database, target, candidate, rows } =
-            self.spec.tables.get(at).cloned().unwrap_or_default();
+    ) -> ClusterPublication {
+        let table = self.spec.tables.get(at).cloned().unwrap_or_default();
         let spec = ClusterPublicationSpec {
             cluster_ref: self.spec.cluster_ref.clone(),
-            database,
-            target,
-            candidate,
-            rows,
+            database: table.database,
+            target: table.target,
+            candidate: table.candidate,
+            rows: table.rows,
+            partitions: table.partitions,
+            empty_partitions: table.empty_partitions,
+            restore: table.restore,
+            discard_writes: table.discard_writes,
+            distribute_by: table.distribute_by,
+            checks: table.checks,
+            references: table.references,
             invocation_id,
             admission_deadline_seconds: self.spec.admission_deadline_seconds,
+            approval: self.spec.approval,
+            retain: self.spec.retain.clone(),
+            rebuild: None,
         };
-        let mut additions = self.additions().tables.get(at).cloned().unwrap_or_default();
-        (additions.approval, additions.retain) = (self.spec.approval, self.spec.retain.clone());
         let mut metadata = ObjectMeta { managed_fields: None, ..self.metadata.clone() };
         metadata.uid = metadata.uid.map(|uid| format!("{uid}/{at}"));
         // It repeats the spec of every table.
         if let Some(annotations) = &mut metadata.annotations {
             annotations.remove("kubectl.kubernetes.io/last-applied-configuration");
         }
-        ExtendedPublication::new(ClusterPublication { metadata, spec, status }, additions)
+        ClusterPublication { metadata, spec, status }
     }
 }
 
@@ -137,10 +132,10 @@ impl PublicationSetStatus {
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
-    use serde_json::Value;
+    use serde_json::{Value, json};
 
     /// A set of `shop.orders` and `shop.items`, with these further spec fields.
-    pub(crate) fn set(more: &Value, status: &Value) -> ExtendedSet {
+    pub(crate) fn set(more: &Value, status: &Value) -> PublicationSet {
         let table = |target: &str| json!({"database": "shop", "target": target, "candidate": format!("{target}__pub_1"), "rows": {"min": 1}});
         let mut spec =
             json!({"clusterRef": {"name": "analytics"}, "tables": [table("orders"), table("items")]});
@@ -164,7 +159,7 @@ pub(crate) mod tests {
         });
         assert_eq!(items["spec"], wanted);
         assert_eq!(table_of_set(items["metadata"]["uid"].as_str().unwrap()), Some(("u", 1)));
-        assert!(tables[0].additions().checks.is_empty() && tables[0].status.is_none());
+        assert!(tables[0].spec.checks.is_empty() && tables[0].status.is_none());
     }
 
     // proves: A-2
@@ -172,7 +167,7 @@ pub(crate) mod tests {
     fn the_invocation_of_a_table_covers_the_other_tables() {
         let both = set(&json!({"invocationId": "run"}), &Value::Null);
         let alone = set(&json!({"invocationId": "run", "tables": [both.spec.tables[0]]}), &Value::Null);
-        let first = |set: &ExtendedSet| set.tables()[0].spec.invocation_id.clone().unwrap();
+        let first = |set: &PublicationSet| set.tables()[0].spec.invocation_id.clone().unwrap();
         assert_ne!(first(&both), first(&alone));
         assert_ne!(first(&alone), "run", "a ClusterPublication of the same run is another operation");
     }

@@ -3,7 +3,7 @@
 use super::objects::Objects;
 use super::rules::report::{Described, Environment, Grants, Keeper, Known};
 use super::servers::Servers;
-use crate::api::ExtendedCluster;
+use crate::api::PublicationCluster;
 use crate::cluster_access::credentials::{check_user_as_caller, user_as_caller};
 use crate::receipts;
 use k8s_openapi::api::core::v1::ConfigMap;
@@ -64,7 +64,7 @@ const OF_THE_PLATFORM: [&str; 7] = [
 /// `operation` is a publication of this run.
 pub(super) async fn read(servers: &Servers, objects: &Objects, operation: Option<&String>) -> Environment {
     let platform = objects.platform().await;
-    let of_platform = |cluster: &ExtendedCluster| {
+    let of_platform = |cluster: &PublicationCluster| {
         let spec = &json!(cluster)["spec"];
         OF_THE_PLATFORM.into_iter().filter_map(|field| Some((field, spec.get(field)?.clone()))).collect()
     };
@@ -130,7 +130,7 @@ async fn grants(servers: &Servers, user: &str) -> Option<Vec<String>> {
 async fn operator_grants(
     servers: &Servers,
     objects: &Objects,
-    platform: Option<&ExtendedCluster>,
+    platform: Option<&PublicationCluster>,
 ) -> Option<Vec<String>> {
     grants(servers, &identifier(&user_as_caller(&objects.client, platform?).await.ok()?)).await
 }
@@ -138,12 +138,12 @@ async fn operator_grants(
 async fn rebuild_grants(
     servers: &Servers,
     objects: &Objects,
-    platform: Option<&ExtendedCluster>,
+    platform: Option<&PublicationCluster>,
 ) -> Option<Vec<String>> {
     let (platform, mut all) = (platform?, Vec::new());
-    for (entry, added) in platform.spec.access.iter().zip(&platform.additions().access) {
+    for entry in &platform.spec.access {
         let has_database = entry.databases.iter().any(|it| it.matches(&servers.database));
-        if let Some(login) = added.rebuild_user.as_ref().filter(|_| has_database) {
+        if let Some(login) = entry.rebuild_user.as_ref().filter(|_| has_database) {
             let user = check_user_as_caller(&objects.client, platform, &login.secret_ref.name).await.ok()?;
             all.extend(grants(servers, &identifier(&user)).await?);
         }

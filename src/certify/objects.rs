@@ -2,7 +2,7 @@
 
 use super::rules::status::Status;
 use super::rules::verdict::{Step, Verdict};
-use crate::api::{ClusterPublication, ClusterRef, ExtendedCluster, PublicationSet, TableRebuild};
+use crate::api::{ClusterPublication, ClusterRef, PublicationCluster, PublicationSet, TableRebuild};
 use crate::kubernetes::writes::strict_post;
 use crate::presentation::text::causes;
 use kube::api::{ApiResource, DeleteParams, DynamicObject, ListParams, Patch, PatchParams};
@@ -82,7 +82,7 @@ impl Objects {
     }
 
     /// The author's role alone may not read it.
-    pub(super) async fn platform(&self) -> Option<ExtendedCluster> {
+    pub(super) async fn platform(&self) -> Option<PublicationCluster> {
         Api::namespaced(self.client.clone(), self.home()).get(&self.cluster.name).await.ok()
     }
 

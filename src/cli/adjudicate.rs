@@ -1,9 +1,5 @@
 //! `publication-operator adjudicate`: shows the evidence, asks, and creates the PublicationVerdict that names it. The
 //! operator reads everything afresh before the verdict takes effect (J-1).
-#![allow(
-    clippy::disallowed_fields,
-    reason = "this command builds its specs itself, with released decisions only"
-)]
 
 use super::exit::{block_on, could_not_tell, usage_error};
 use super::failure::Failure;
@@ -11,7 +7,7 @@ use super::inspect::report::{self, Report};
 use super::inspect::{At, Cluster, Found, find, screen};
 use super::output::{Format, for_people, note, put, tell};
 use super::target::TableArgs;
-use crate::api::{Decision, ExtendedVerdict, LocalClusterRef, PublicationVerdictSpec};
+use crate::api::{Decision, LocalClusterRef, PublicationVerdict, PublicationVerdictSpec};
 use crate::cli::confirm;
 use crate::presentation::text::screen as lines;
 use clap::{Args as ClapArgs, ValueEnum};
@@ -72,7 +68,7 @@ pub enum Word {
 }
 
 impl Word {
-    fn decision(self) -> Decision {
+    pub fn decision(self) -> Decision {
         match self {
             Self::Committed => Decision::Committed,
             Self::NotApplied => Decision::NotApplied,
@@ -189,7 +185,7 @@ async fn adjudicate(args: &Args, names: Option<&(String, String)>) -> Result<Opt
         Consent::Ask => (!confirmed(&answer.spec, answer.consequence).await?).then(String::new),
     };
     if withheld.is_none() {
-        let verdict = ExtendedVerdict::deciding(answer.spec.clone(), None);
+        let verdict = PublicationVerdict::unnamed(answer.spec.clone());
         answer.verdict = Some(create(&cluster.client, &answer.namespace, &verdict).await?);
     }
     if !table {
@@ -228,7 +224,7 @@ async fn look(
         let namespace = cluster.namespace();
         let spec = spec(args, cluster, &basis)?;
         let phase = slot.as_ref().and_then(|report| Some(report.slot.as_ref()?.phase.as_str()));
-        let consequence = consequence(spec.decision, phase);
+        let consequence = consequence(args.decision, phase);
         Ok((basis, Answer { slot, binding, consequence, namespace, verdict: None, spec }))
     };
     let Some((database, target)) = names else {
@@ -293,22 +289,18 @@ pub fn binding_view(cluster: &str, binding: &VersionedRow, inventory: &Inventory
 }
 
 /// What a decision does to a slot in this phase.
-pub fn consequence(decision: Decision, phase: Option<&str>) -> &'static str {
+pub fn consequence(decision: Word, phase: Option<&str>) -> &'static str {
     match decision {
-        Decision::NotApplied if phase == Some(Phase::Prepared.as_str()) => {
+        Word::NotApplied if phase == Some(Phase::Prepared.as_str()) => {
             "releases the Keeper record, for which no statement was sent. Its ClusterPublication will take the record again, so delete that object first if you want it to stop"
         }
-        Decision::Committed => {
+        Word::Committed => {
             "ends the operation as published (COMPLETED). The operator does not drop the old table"
         }
-        Decision::NotApplied => {
-            "ends the operation as not applied (ABANDONED). The operator will not retry it"
-        }
-        Decision::NameCleared => {
-            "removes the fence from this table name. The operator stops watching the name"
-        }
-        Decision::Rebound => "records the current replicas in place of the earlier ones",
-        Decision::Rebaselined => "records the table definitions as ClickHouse prints them now",
+        Word::NotApplied => "ends the operation as not applied (ABANDONED). The operator will not retry it",
+        Word::NameCleared => "removes the fence from this table name. The operator stops watching the name",
+        Word::Rebound => "records the current replicas in place of the earlier ones",
+        Word::Rebaselined => "records the table definitions as ClickHouse prints them now",
     }
 }
 
@@ -337,8 +329,8 @@ async fn confirmed(spec: &PublicationVerdictSpec, consequence: &str) -> Result<b
 pub(super) async fn create(
     client: &Client,
     namespace: &str,
-    verdict: &ExtendedVerdict,
+    verdict: &PublicationVerdict,
 ) -> Result<String, Failure> {
-    let api: Api<ExtendedVerdict> = Api::namespaced(client.clone(), namespace);
+    let api: Api<PublicationVerdict> = Api::namespaced(client.clone(), namespace);
     Ok(api.create(&PostParams::default(), verdict).await?.name_any())
 }

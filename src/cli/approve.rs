@@ -88,7 +88,7 @@ async fn approve(args: &Args) -> Result<Result<(), String>, Failure> {
     };
     let (object, set) = match found {
         Named::Publication(object) => (*object, None),
-        Named::Set(set) => (set.as_whole().into_released(), Some(set.shown())),
+        Named::Set(set) => (set.as_whole(), Some(set.shown())),
     };
     let publication =
         format!("{namespace}/{}", if is_named { args.name.clone() } else { named::shown(&object) });
@@ -175,7 +175,7 @@ async fn consented(args: &Args, object: &ClusterPublication, audit: &AuditView) 
 
 fn nothing_to_approve(object: &ClusterPublication) -> String {
     const NOT_WAITING: &str = "the publication is not waiting for an approval";
-    match object.status.as_ref().map(|status| &status.error) {
+    match object.status.as_ref().filter(crate::api::is_written).map(|status| &status.error) {
         None => "the operator has not seen the publication yet".to_owned(),
         Some(Some(error)) => format!("{NOT_WAITING}. Its status is {}: {}", error.code, error.message),
         Some(None) => NOT_WAITING.to_owned(),

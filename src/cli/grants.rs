@@ -9,7 +9,7 @@ use super::grant_statement::NO_PREFIXES;
 use super::inspect::At;
 use super::output::{Format, put, render};
 use super::request_grants;
-use crate::api::{ExtendedCluster, PublicationCluster};
+use crate::api::PublicationCluster;
 use crate::cluster_access::credentials::{check_user_as_caller, user_as_caller};
 use crate::cluster_access::{no_cluster, scope, scopes};
 use crate::presentation::text::wrapped;
@@ -143,7 +143,7 @@ pub(super) fn main(args: &Args) -> ExitCode {
 async fn gather(args: &Args) -> Result<Report, Failure> {
     let at = args.at.completed(None).await?;
     let (client, namespace) = at.access.connect(at.home().as_ref()).await?;
-    let api: Api<ExtendedCluster> = Api::namespaced(client.clone(), &namespace);
+    let api: Api<PublicationCluster> = Api::namespaced(client.clone(), &namespace);
     let object = api.get_opt(at.name()).await?;
     let object = object.ok_or_else(|| no_cluster(&namespace, at.name()).message)?;
     let user = match &args.user {
@@ -188,7 +188,7 @@ pub(super) fn drop_repeated_engines(statements: &mut Vec<Statement>) {
     statements.retain(|it| !it.sql.starts_with("GRANT TABLE ENGINE") || seen.insert(it.sql.clone()));
 }
 
-fn for_requests(object: &ExtendedCluster, user: &str, dbt: bool) -> Vec<Statement> {
+fn for_requests(object: &PublicationCluster, user: &str, dbt: bool) -> Vec<Statement> {
     let entries = request_grants::entries(object);
     entries.flat_map(|(entry, table, _)| request_grants::of(entry, &table, user, dbt)).collect()
 }
@@ -249,25 +249,25 @@ fn reason(right: &'static str, rule: Rule, why: &'static str) -> Reason {
 
 /// R-3, Y-1: what each `checkUser` and `rebuildUser` needs in the databases of its access entry, and what the operator needs there
 /// for a rebuild. A user whose Secret cannot be read is shown as `<user>`.
-async fn for_other_users(client: &Client, object: &ExtendedCluster, operator: &str) -> Vec<Statement> {
+async fn for_other_users(client: &Client, object: &PublicationCluster, operator: &str) -> Vec<Statement> {
     let checks = [reason(
         "SELECT",
         Rule::R3,
         "the checkUser runs the authors' SQL checks; grant it nothing that they may not read",
     )];
     let mut all = Vec::new();
-    for (entry, added) in object.spec.access.iter().zip(&object.additions().access) {
+    for entry in &object.spec.access {
         let databases: Vec<_> = entry.databases.iter().filter_map(scope).collect();
-        if let Some(login) = &added.check_user {
+        if let Some(login) = &entry.check_user {
             let user = check_user_as_caller(client, object, &login.secret_ref.name).await.ok();
             all.extend(on_each(object, &databases, user.as_deref(), &checks));
         }
-        if let Some(login) = &added.rebuild_user {
+        if let Some(login) = &entry.rebuild_user {
             let user = check_user_as_caller(client, object, &login.secret_ref.name).await.ok();
             all.extend(for_copy_and_pause(object, &databases, user.as_deref(), operator));
         }
     }
-    if object.additions().access.iter().any(|added| added.rebuild_user.is_some()) {
+    if object.spec.access.iter().any(|entry| entry.rebuild_user.is_some()) {
         all.push(for_query_log(operator));
     }
     all
@@ -345,12 +345,12 @@ pub struct Extras {
 
 async fn for_each_rebuild_user(
     client: &Client,
-    object: &ExtendedCluster,
+    object: &PublicationCluster,
     extras: Extras,
 ) -> Result<Vec<Statement>, Failure> {
     let mut all = Vec::new();
-    for (entry, added) in object.spec.access.iter().zip(&object.additions().access) {
-        let Some(login) = &added.rebuild_user else { continue };
+    for entry in &object.spec.access {
+        let Some(login) = &entry.rebuild_user else { continue };
         let user = check_user_as_caller(client, object, &login.secret_ref.name).await.ok();
         let databases: Vec<_> = entry.databases.iter().filter_map(scope).collect();
         all.extend(for_extras(object, &databases, user.as_deref(), extras));

@@ -2,7 +2,7 @@
 
 use super::failure::Failure;
 use super::target::{self, Table};
-use crate::api::{ClusterPublication, ExtendedPublication, ExtendedSet, TableRebuild};
+use crate::api::{ClusterPublication, PublicationSet, TableRebuild};
 use crate::planner::screen::is_partial;
 use clap::ArgMatches;
 use kube::api::ListParams;
@@ -17,7 +17,7 @@ const TAKE_A_TABLE: [&str; 5] = ["approve", "receipt", "reclaim", "repair", "sta
 
 pub(super) enum Named {
     Publication(Box<ClusterPublication>),
-    Set(Box<ExtendedSet>),
+    Set(Box<PublicationSet>),
 }
 
 /// The first Kubernetes name on a command line that cannot be part of a URL. The client would blame the connection for it.
@@ -62,7 +62,7 @@ pub(super) async fn find(client: &Client, namespace: &str, name: &str) -> kube::
     if odd_character(name).is_some() || rebuild_name(name).is_some() {
         return Ok(None);
     }
-    let sets: Api<ExtendedSet> = Api::namespaced(client.clone(), namespace);
+    let sets: Api<PublicationSet> = Api::namespaced(client.clone(), namespace);
     let set = match set_name(name) {
         Some(name) => sets.get_opt(name).await?,
         None => match Api::namespaced(client.clone(), namespace).get_opt(name).await? {
@@ -74,15 +74,15 @@ pub(super) async fn find(client: &Client, namespace: &str, name: &str) -> kube::
 }
 
 /// The ClusterPublications of one namespace or of all, and the tables of the sets there as publications.
-pub(super) async fn all(client: &Client, namespace: Option<&str>) -> kube::Result<Vec<ExtendedPublication>> {
-    let (publications, sets): (Api<ExtendedPublication>, Api<ExtendedSet>) = match namespace {
+pub(super) async fn all(client: &Client, namespace: Option<&str>) -> kube::Result<Vec<ClusterPublication>> {
+    let (publications, sets): (Api<ClusterPublication>, Api<PublicationSet>) = match namespace {
         Some(one) => (Api::namespaced(client.clone(), one), Api::namespaced(client.clone(), one)),
         None => (Api::all(client.clone()), Api::all(client.clone())),
     };
     let everything = ListParams::default();
     let mut all = publications.list(&everything).await?.items;
     let sets = unless_unavailable(sets.list(&everything).await.map(|list| list.items))?;
-    all.extend(sets.iter().flat_map(ExtendedSet::tables));
+    all.extend(sets.iter().flat_map(PublicationSet::tables));
     Ok(all)
 }
 
@@ -108,7 +108,7 @@ pub(super) async fn rebuild(
 /// What a namespace has of one table.
 #[derive(Default)]
 pub(super) struct OfTable {
-    pub(super) publications: Vec<ExtendedPublication>,
+    pub(super) publications: Vec<ClusterPublication>,
     /// It is the running rebuild, or else the newest.
     pub(super) rebuild: Option<TableRebuild>,
 }
@@ -141,7 +141,7 @@ pub(super) async fn of_table(
 /// Gives the newest of these publications, or the set that it is part of.
 pub(super) async fn newest(
     client: &Client,
-    publications: &[ExtendedPublication],
+    publications: &[ClusterPublication],
 ) -> kube::Result<Option<Named>> {
     let Some(newest) = target::newest(publications) else { return Ok(None) };
     find(client, &newest.namespace().unwrap_or_default(), &shown(newest)).await

@@ -1,7 +1,7 @@
 //! A plan by the operator, for an author who may not read the platform's Secret: the asking end of a PublicationPlan.
 
 use crate::api::{
-    ClusterRef, ExtendedCluster, PlanMode, PublicationPlan, PublicationPlanSpec, PublicationPlanStatus,
+    ClusterRef, PlanMode, PublicationCluster, PublicationPlan, PublicationPlanSpec, PublicationPlanStatus,
 };
 use crate::cluster_access::credentials::connect_as_caller;
 use crate::planner::{Answer, said, time_limit};
@@ -20,7 +20,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 /// Whether the caller lacks the right to read the manifest's PublicationCluster or its Secret.
 pub(super) async fn is_denied(client: &Client, namespace: &str, manifest: &Value) -> bool {
     let Ok(cluster) = ClusterRef::deserialize(&manifest["spec"]["clusterRef"]) else { return false };
-    let api = Api::<ExtendedCluster>::namespaced(client.clone(), cluster.namespace_or(namespace));
+    let api = Api::<PublicationCluster>::namespaced(client.clone(), cluster.namespace_or(namespace));
     match api.get(&cluster.name).await {
         Ok(found) => {
             connect_as_caller(client, &found).await.is_err_and(|why| why.code == ErrorCode::ReferenceDenied)

@@ -1,7 +1,7 @@
 //! The grants for one `sqlRequests` entry: the operator's on the request table, and a role for its authors.
 
 use super::grant_statement::{NO_PREFIXES, Reason, Statement};
-use crate::api::{AccessRule, ExtendedCluster};
+use crate::api::{AccessRule, PublicationCluster};
 use crate::clickhouse::sql;
 use crate::cluster_access::scope;
 use publication_protocol::admission::preflight::rights::{Grantee, Right, statements};
@@ -52,9 +52,9 @@ const DBT: [Rights; 11] = [
 ];
 
 /// Each access entry with `sqlRequests`, with its table and namespace.
-pub(super) fn entries(object: &ExtendedCluster) -> impl Iterator<Item = (&AccessRule, TableName, &str)> {
-    object.spec.access.iter().zip(&object.additions().access).filter_map(|(entry, added)| {
-        let requests = added.sql_requests.as_ref()?;
+pub(super) fn entries(object: &PublicationCluster) -> impl Iterator<Item = (&AccessRule, TableName, &str)> {
+    object.spec.access.iter().filter_map(|entry| {
+        let requests = entry.sql_requests.as_ref()?;
         let table =
             TableName { database: object.spec.control_database.clone(), table: requests.table.clone() };
         Some((entry, table, requests.namespace.as_str()))

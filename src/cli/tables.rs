@@ -6,7 +6,7 @@ use super::failure::Failure;
 use super::output::{Format, tell};
 use super::target::{self, Table};
 use super::{named, rebuild};
-use crate::api::{ExtendedPublication, Outcome, RebuildPhase, TableRebuild};
+use crate::api::{ClusterPublication, Outcome, RebuildPhase, TableRebuild};
 use crate::environment::kube_now;
 use crate::presentation::text::columns;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
@@ -99,7 +99,7 @@ async fn show(args: &Args) -> Result<(), Failure> {
 impl Tables {
     fn new(
         namespace: Option<String>,
-        objects: Vec<ExtendedPublication>,
+        objects: Vec<ClusterPublication>,
         rebuilds: &[TableRebuild],
         now: &Time,
     ) -> Self {
@@ -207,7 +207,7 @@ impl Rebuild {
 impl Row {
     fn new(
         table: Table,
-        objects: &[ExtendedPublication],
+        objects: &[ClusterPublication],
         rebuilds: &[TableRebuild],
         now: &Time,
     ) -> Option<Self> {
@@ -221,7 +221,7 @@ impl Row {
             table,
             rows: target::rows(&published).or_else(|| rebuilt_rows(live?.0, rebuilds)),
             published_at: live.and_then(|(_, status)| status.dispatch_time.clone()),
-            rollback: live.is_some_and(|(object, _)| object.additions().restore.is_some()),
+            rollback: live.is_some_and(|(object, _)| object.spec.restore.is_some()),
             retained: retained.map(|kept| kept.table.clone()).collect(),
             leftover_candidates: leftover(objects),
             last_publication: Last {
@@ -253,8 +253,8 @@ impl Row {
 }
 
 /// Gives the rows at the switch of the publication's rebuild. A backfill has counted only those of its sources.
-fn rebuilt_rows(publication: &ExtendedPublication, rebuilds: &[TableRebuild]) -> Option<i64> {
-    let uid = &publication.additions().rebuild.as_ref()?.uid;
+fn rebuilt_rows(publication: &ClusterPublication, rebuilds: &[TableRebuild]) -> Option<i64> {
+    let uid = &publication.spec.rebuild.as_ref()?.uid;
     let own =
         rebuilds.iter().find(|it| it.metadata.uid.as_ref() == Some(uid) && it.spec.backfill.is_none())?;
     let compared = own.status.as_ref()?.comparison.as_ref()?;
@@ -262,11 +262,11 @@ fn rebuilt_rows(publication: &ExtendedPublication, rebuilds: &[TableRebuild]) ->
 }
 
 /// The candidates that only failed publications name, and that were not pruned.
-fn leftover(objects: &[ExtendedPublication]) -> BTreeSet<String> {
+fn leftover(objects: &[ClusterPublication]) -> BTreeSet<String> {
     let (unused, others): (Vec<_>, Vec<_>) = objects.iter().partition(|it| {
         it.has_left_its_candidate() && !it.annotations().contains_key(&it.pruned_annotation())
     });
-    let names = |objects: Vec<&ExtendedPublication>| -> BTreeSet<String> {
+    let names = |objects: Vec<&ClusterPublication>| -> BTreeSet<String> {
         objects.iter().map(|object| object.spec.candidate.clone()).collect()
     };
     &names(unused) - &names(others)
@@ -285,7 +285,7 @@ mod tests {
     use crate::cli::target::tests::{at, id, object, rollback};
     use serde_json::{Value, json};
 
-    fn failed(n: u32, spec: &Value) -> ExtendedPublication {
+    fn failed(n: u32, spec: &Value) -> ClusterPublication {
         let error = json!({"code": "SUPERSEDED", "message": ""});
         object(n, spec, &json!({"outcome": "Failed", "dispatchTime": null, "error": error}))
     }

@@ -1,10 +1,7 @@
 //! Resolves the name of a table, and tells what its publications say about it. Nothing here asks a server.
 
 use super::failure::Stop;
-use crate::api::{
-    ClusterPublication, ClusterPublicationStatus, ClusterRef, ExtendedPublication, Outcome, Phase,
-    TableRebuild,
-};
+use crate::api::{ClusterPublication, ClusterPublicationStatus, ClusterRef, Outcome, Phase, TableRebuild};
 use crate::planner::screen::is_partial;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
@@ -31,7 +28,7 @@ impl Table {
     }
 
     /// Gives the tables that these objects name.
-    pub(super) fn all(publications: &[ExtendedPublication], rebuilds: &[TableRebuild]) -> BTreeSet<Self> {
+    pub(super) fn all(publications: &[ClusterPublication], rebuilds: &[TableRebuild]) -> BTreeSet<Self> {
         publications.iter().map(|it| Self::of(it)).chain(rebuilds.iter().map(Self::of_rebuild)).collect()
     }
 
@@ -149,7 +146,7 @@ pub(super) fn has_ended(object: &TableRebuild) -> bool {
 }
 
 /// The publications of each target.
-pub(super) fn by_table(objects: Vec<ExtendedPublication>) -> BTreeMap<Table, Vec<ExtendedPublication>> {
+pub(super) fn by_table(objects: Vec<ClusterPublication>) -> BTreeMap<Table, Vec<ClusterPublication>> {
     let mut tables = BTreeMap::<_, Vec<_>>::new();
     for object in objects {
         tables.entry(Table::of(&object)).or_default().push(object);
@@ -158,18 +155,18 @@ pub(super) fn by_table(objects: Vec<ExtendedPublication>) -> BTreeMap<Table, Vec
 }
 
 /// The publication that was created last. Creation times have whole seconds, so the record's version breaks a tie.
-pub(super) fn newest(objects: &[ExtendedPublication]) -> Option<&ExtendedPublication> {
+pub(super) fn newest(objects: &[ClusterPublication]) -> Option<&ClusterPublication> {
     objects.iter().max_by_key(|object| {
         let version = object.status.as_ref().and_then(|status| status.authority_version);
         (object.creation_timestamp(), !object.is_finished(), version)
     })
 }
 
-pub(super) type Published<'a> = (&'a ExtendedPublication, &'a ClusterPublicationStatus);
+pub(super) type Published<'a> = (&'a ClusterPublication, &'a ClusterPublicationStatus);
 
 /// The objects that have published under the present control table, oldest first. Versions of the record start again when that
 /// table is restored, so they only order the publications of one second (C-15).
-pub(super) fn published(objects: &[ExtendedPublication]) -> Vec<Published<'_>> {
+pub(super) fn published(objects: &[ClusterPublication]) -> Vec<Published<'_>> {
     let mut all: Vec<_> =
         objects.iter().filter_map(|object| Some((object, object.status.as_ref()?))).collect();
     all.retain(|(_, status)| {
@@ -218,7 +215,7 @@ pub(super) fn rows(published: &[Published<'_>]) -> Option<i64> {
     counted_rows(object, status).or_else(|| {
         // A rollback restores the table that the operation which it names has replaced.
         let is_whole = !is_partial(&object.spec.candidate, &object.spec.target);
-        let undone = &object.additions().restore.as_ref().filter(|_| is_whole)?.operation_id;
+        let undone = &object.spec.restore.as_ref().filter(|_| is_whole)?.operation_id;
         let at = earlier.iter().position(|(_, its)| its.operation_id.as_ref() == Some(undone))?;
         let (_, before) = earlier[..at].last()?;
         (uuid(before) == uuid(status)).then(|| rows(&earlier[..at]))?
@@ -257,7 +254,7 @@ pub(super) mod tests {
 
     /// Publication `n` of `db.t` is from hour `n`, has the operation id `nn…`, and publishes `n` hundred rows as the table
     /// `uuid-n`. The fields of `spec` and `status` replace its own.
-    pub(in crate::cli) fn object(n: u32, spec: &Value, status: &Value) -> ExtendedPublication {
+    pub(in crate::cli) fn object(n: u32, spec: &Value, status: &Value) -> ClusterPublication {
         let mut object = json!({
             "apiVersion": "clickhouse.dpone.dev/v1alpha1", "kind": "ClusterPublication",
             "metadata": {"name": format!("t-{n}"), "namespace": "p", "creationTimestamp": at(n)},
@@ -277,7 +274,7 @@ pub(super) mod tests {
     }
 
     /// Publication `n` undoes publication `undone`, and so restores the table `uuid-<table>`.
-    pub(in crate::cli) fn rollback(n: u32, undone: u32, table: u32) -> ExtendedPublication {
+    pub(in crate::cli) fn rollback(n: u32, undone: u32, table: u32) -> ClusterPublication {
         let spec = json!({"restore": {"operationId": id(undone)}, "rows": {"min": 0}});
         object(n, &spec, &json!({"desired": {"uuid": format!("uuid-{table}"), "digest": ""}}))
     }
@@ -312,7 +309,7 @@ pub(super) mod tests {
     #[test]
     fn rows_are_those_of_the_whole_table_or_unknown() {
         let plain = |n| object(n, &Value::Null, &Value::Null);
-        let rows_after = |objects: &[ExtendedPublication]| rows(&published(objects));
+        let rows_after = |objects: &[ClusterPublication]| rows(&published(objects));
         assert_eq!(rows_after(&[plain(2), plain(1)]), Some(200));
         assert_eq!(rows_after(&[object(1, &json!({"rows": {"min": 1, "max": 9}}), &Value::Null)]), None);
 

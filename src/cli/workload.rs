@@ -1,7 +1,7 @@
 //! Y-17: the statements that set up `holdWriters`, for `grants` and `init`. None of them replaces anything.
 
 use super::grant_statement::{Reason, Statement};
-use crate::api::ExtendedCluster;
+use crate::api::PublicationCluster;
 use publication_protocol::rebuild::writers::workload::{Scheduler, WORKLOAD_RIGHTS};
 use publication_protocol::sql::quoting::identifier;
 use publication_protocol::types::rule::Rule;
@@ -53,8 +53,8 @@ pub(super) fn rights(operator: &str) -> Statement {
 }
 
 /// Everything for the workloads that the object names. `grants` asks no server, so notes say what to leave out.
-pub(super) fn for_object(object: &ExtendedCluster, operator: &str) -> Vec<Statement> {
-    let held = object.additions().access.iter().filter_map(|it| it.hold_writers.as_ref());
+pub(super) fn for_object(object: &PublicationCluster, operator: &str) -> Vec<Statement> {
+    let held = object.spec.access.iter().filter_map(|it| it.hold_writers.as_ref());
     let names = BTreeSet::from_iter(held.map(|it| &it.workload));
     if names.is_empty() {
         return Vec::new();

@@ -23,7 +23,6 @@ pub mod transport;
 mod value_types;
 pub(crate) mod workload;
 
-pub use crate::released::clickhouse::*;
 pub use authority::Authority;
 pub use catalog::MemberCatalog;
 pub use catalog::processes::MemberProcesses;

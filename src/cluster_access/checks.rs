@@ -2,8 +2,8 @@
 
 use super::credentials::{Asker, connect_check_user};
 use crate::api::{
-    self, AccessAdditions, ApprovalPolicy, CheckSeverity, ExtendedCluster, ExtendedPublication,
-    PublicationApproval, SchemaCheck,
+    self, AccessRule, ApprovalPolicy, CheckSeverity, ClusterPublication, PublicationApproval,
+    PublicationCluster, SchemaCheck,
 };
 use crate::clickhouse::Connection;
 use crate::clickhouse::catalog::checks::measure;
@@ -33,16 +33,13 @@ const MEMORY_BYTES: u64 = 2 << 30;
 const CONCURRENT: usize = 8;
 
 /// Everything but the approvals and the measurements, which the caller adds.
-pub(super) fn terms(
-    object: &ExtendedPublication,
-    entries: &[&AccessAdditions],
-) -> Result<CheckTerms, Finding> {
-    let own = object.additions();
+pub(super) fn terms(object: &ClusterPublication, entries: &[&AccessRule]) -> Result<CheckTerms, Finding> {
+    let own = &object.spec;
     let demands = entries.iter().filter_map(|entry| entry.approval).chain(own.approval);
     let mut terms = CheckTerms::default();
     terms.list = list(&own.checks)?;
     terms.approval = demands.map(need).max().unwrap_or_default();
-    let mut usable = entries.iter().filter(|entry| super::is_own_entry(object, Some(entry)));
+    let mut usable = entries.iter().filter(|entry| super::is_own_entry(object, entry));
     terms.sql_user = usable.find_map(|entry| Some(entry.check_user.as_ref()?.secret_ref.name.clone()));
     Ok(terms)
 }
@@ -137,7 +134,7 @@ fn columns(names: &[String]) -> Result<Vec<String>, String> {
 }
 
 /// the approval, if it names this publication and is not being deleted. Only its spec counts.
-pub(crate) fn approval_of(object: &ExtendedPublication, approval: &PublicationApproval) -> Option<Approval> {
+pub(crate) fn approval_of(object: &ClusterPublication, approval: &PublicationApproval) -> Option<Approval> {
     let names_it = approval.metadata.namespace == object.metadata.namespace
         && approval.spec.publication_ref.kind.unwrap_or_default() == object.stored_kind()
         && Some(&approval.spec.publication_ref.name) == object.metadata.name.as_ref();
@@ -149,15 +146,15 @@ pub(crate) fn approval_of(object: &ExtendedPublication, approval: &PublicationAp
 }
 
 /// How many publications of this cluster may run a check at the same time.
-pub(crate) fn concurrent_max(cluster: &ExtendedCluster) -> usize {
-    let given = cluster.additions().checks.as_ref().and_then(|limits| limits.max_concurrent);
+pub(crate) fn concurrent_max(cluster: &PublicationCluster) -> usize {
+    let given = cluster.spec.checks.as_ref().and_then(|limits| limits.max_concurrent);
     given.and_then(|given| usize::try_from(given).ok()).map_or(CONCURRENT, |given| given.clamp(1, 256))
 }
 
 /// Runs checks on one cluster.
 pub(crate) struct Runner {
     pub(crate) client: Client,
-    pub(crate) cluster: Arc<ExtendedCluster>,
+    pub(crate) cluster: Arc<PublicationCluster>,
     /// As the operator's user.
     pub(crate) connection: Arc<Connection>,
     /// [`CheckTerms::sql_user`].
@@ -177,8 +174,8 @@ impl Runner {
     }
 }
 
-pub(crate) fn limits(cluster: &ExtendedCluster) -> QueryLimits {
-    let given = cluster.additions().checks.clone().unwrap_or_default();
+pub(crate) fn limits(cluster: &PublicationCluster) -> QueryLimits {
+    let given = cluster.spec.checks.clone().unwrap_or_default();
     // 0 would mean no limit.
     let positive = |value: Option<i64>| u64::try_from(value?).ok().filter(|value| *value > 0);
     QueryLimits {
@@ -234,8 +231,10 @@ mod tests {
                     "rows": {"min": 0}, "approval": own,
                 },
             });
-            let entry = |approval: &Value| serde_json::from_value(json!({"approval": approval})).unwrap();
-            let entries: Vec<AccessAdditions> = platform.iter().map(entry).collect();
+            let entry = |approval: &Value| {
+                serde_json::from_value(json!({"databases": [], "approval": approval})).unwrap()
+            };
+            let entries: Vec<AccessRule> = platform.iter().map(entry).collect();
             terms(&serde_json::from_value(object).unwrap(), &entries.iter().collect::<Vec<_>>())
                 .unwrap()
                 .approval

@@ -1,7 +1,7 @@
 //! Secrets and CAs, read by GET when needed, never listed, watched or kept.
 
 use super::discovery;
-use crate::api::{CaRefKind, ExtendedCluster, PublicationCluster};
+use crate::api::{CaRefKind, PublicationCluster};
 use crate::clickhouse::{
     ClientCertificate, Connection, ConnectionError, ConnectionSpec, Endpoint, Timeouts, TlsError, TlsMaterial,
 };
@@ -40,14 +40,14 @@ const CALLER_DENIED: &str =
     "your kubeconfig does not allow it; ask the platform, or let them run the command";
 
 /// Makes the connection of one pass, from what the platform listed and nothing else.
-pub(crate) async fn connect(client: &Client, cluster: &ExtendedCluster) -> Result<Connection, Finding> {
+pub(crate) async fn connect(client: &Client, cluster: &PublicationCluster) -> Result<Connection, Finding> {
     Ok(connect_as(client, cluster, OPERATOR_DENIED, discovery::known(cluster)).await?.0)
 }
 
 /// The same, to the replicas that the servers list now. Under `discovery` it has the row of each endpoint.
 pub(crate) async fn connect_afresh(
     client: &Client,
-    cluster: &ExtendedCluster,
+    cluster: &PublicationCluster,
 ) -> Result<(Connection, Vec<ClusterRow>), Finding> {
     connect_as(client, cluster, OPERATOR_DENIED, Vec::new()).await
 }
@@ -55,7 +55,7 @@ pub(crate) async fn connect_afresh(
 /// The same with the rights of whoever runs a command.
 pub(crate) async fn connect_as_caller(
     client: &Client,
-    cluster: &ExtendedCluster,
+    cluster: &PublicationCluster,
 ) -> Result<Connection, Finding> {
     Ok(connect_as(client, cluster, CALLER_DENIED, Vec::new()).await?.0)
 }
@@ -92,7 +92,7 @@ pub(crate) async fn check_user_as_caller(
 /// a connection as the user of this Secret, who must not be the operator's.
 pub(crate) async fn connect_check_user(
     client: &Client,
-    cluster: &ExtendedCluster,
+    cluster: &PublicationCluster,
     secret: &str,
     asker: Asker,
 ) -> Result<Connection, Finding> {
@@ -103,7 +103,7 @@ pub(crate) async fn connect_check_user(
 /// Y-1: the same for the user that copies rows.
 pub(crate) async fn connect_rebuild_user(
     client: &Client,
-    cluster: &ExtendedCluster,
+    cluster: &PublicationCluster,
     secret: &str,
     asker: Asker,
 ) -> Result<Connection, Finding> {
@@ -113,7 +113,7 @@ pub(crate) async fn connect_rebuild_user(
 
 async fn connect_other(
     client: &Client,
-    cluster: &ExtendedCluster,
+    cluster: &PublicationCluster,
     (secret, asker): (&str, Asker),
     (rule, field, why): (Rule, &str, &str),
 ) -> Result<Connection, Finding> {
@@ -133,7 +133,7 @@ async fn connect_other(
 
 async fn connect_as(
     client: &Client,
-    cluster: &ExtendedCluster,
+    cluster: &PublicationCluster,
     denied: &'static str,
     known: Vec<ClusterRow>,
 ) -> Result<(Connection, Vec<ClusterRow>), Finding> {
@@ -146,7 +146,7 @@ async fn connect_as(
 /// Discovers the replicas if none are `known`.
 async fn connect_with(
     reader: Reader<'_>,
-    cluster: &ExtendedCluster,
+    cluster: &PublicationCluster,
     (user, password): (String, String),
     known: Vec<ClusterRow>,
 ) -> Result<(Connection, Vec<ClusterRow>), Finding> {
@@ -175,10 +175,10 @@ async fn connect_with(
             control_database: spec.control_database.clone(),
             known_servers: BTreeMap::new(),
         })
-        .map(|it| it.accepting_internal_replication_off(cluster.additions().accept.internal_replication_off))
+        .map(|it| it.accepting_internal_replication_off(cluster.spec.accept.internal_replication_off))
         .map_err(|error| refused(&error))
     };
-    let rows = match &cluster.additions().discovery {
+    let rows = match &cluster.spec.discovery {
         Some(asked) if known.is_empty() => discovery::discover(cluster, asked, open).await?,
         Some(_) => known,
         None => Vec::new(),

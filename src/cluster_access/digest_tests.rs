@@ -1,7 +1,7 @@
 //! Digests that are stored in Keeper and in annotations. The values come from release 0.1.7, and must never change.
 
 use super::intent;
-use crate::api::{ExtendedPublication, ExtendedSet, PublicationCluster};
+use crate::api::{ClusterPublication, PublicationCluster, PublicationSet};
 use crate::kubernetes::result::{RESULT_ANNOTATION, annotations};
 use kube::ResourceExt;
 use publication_protocol::types::identity::RootId;
@@ -38,7 +38,7 @@ fn with_every_common_field(mut spec: Value) -> Value {
     spec
 }
 
-fn operation_id(object: &ExtendedPublication) -> String {
+fn operation_id(object: &ClusterPublication) -> String {
     let clusters = include_str!("../../tests/fixtures/0.1.7/publicationclusters.jsonl");
     let cluster: PublicationCluster = serde_json::from_str(clusters.lines().last().unwrap()).unwrap();
     let root = RootId::try_from("0".repeat(32)).unwrap();
@@ -58,7 +58,7 @@ fn a_publication_keeps_its_digests() {
     let mut of_rebuild = plain.clone();
     of_rebuild["rebuild"] = json!({"name": "key", "uid": "r"});
     let digests = [plain, of_rebuild, with_every_common_field(table_with_every_field())].map(|spec| {
-        let object: ExtendedPublication = object("ClusterPublication", &spec);
+        let object: ClusterPublication = object("ClusterPublication", &spec);
         format!("{} {}", operation_id(&object), digest_in_the_result(&object))
     });
     assert_eq!(
@@ -71,7 +71,7 @@ fn a_publication_keeps_its_digests() {
 #[test]
 fn a_set_keeps_its_digests() {
     let spec = with_every_common_field(json!({"tables": [plain_table(), table_with_every_field()]}));
-    let set: ExtendedSet = object("PublicationSet", &spec);
+    let set: PublicationSet = object("PublicationSet", &spec);
     let mut digests = Vec::from_iter(set.tables().iter().map(operation_id));
     digests.push(digest_in_the_result(&set));
     assert_eq!(digests, ["cc35cefda58a", "7b99bbc54efb", "e9eb1e311390"]);

@@ -2,7 +2,7 @@
 //!
 //! The cluster's controller and the commands ask the servers. Everything else uses the list in the status.
 
-use crate::api::{Discovery, ExtendedCluster, MemberStatus};
+use crate::api::{Discovery, MemberStatus, PublicationCluster};
 use crate::clickhouse::catalog::survey::Surveyor;
 use crate::clickhouse::{Connection, Endpoint};
 use publication_protocol::observation::failure::ReadFailure;
@@ -17,7 +17,7 @@ use std::net::Ipv6Addr;
 const HOST: &str = "{host}";
 
 /// The replicas that the status lists.
-pub(crate) fn known(cluster: &ExtendedCluster) -> Vec<ClusterRow> {
+pub(crate) fn known(cluster: &PublicationCluster) -> Vec<ClusterRow> {
     let row = |member: &MemberStatus| {
         Some(ClusterRow {
             shard: member.shard.unwrap_or(1).try_into().ok()?,
@@ -33,8 +33,8 @@ pub(crate) fn known(cluster: &ExtendedCluster) -> Vec<ClusterRow> {
 }
 
 /// One endpoint for each member of the spec, or else for each of these rows.
-pub(crate) fn endpoints(cluster: &ExtendedCluster, rows: &[ClusterRow]) -> Result<Vec<Endpoint>, Finding> {
-    let Some(Discovery { member_url, .. }) = &cluster.additions().discovery else {
+pub(crate) fn endpoints(cluster: &PublicationCluster, rows: &[ClusterRow]) -> Result<Vec<Endpoint>, Finding> {
+    let Some(Discovery { member_url, .. }) = &cluster.spec.discovery else {
         return cluster.spec.members.iter().map(|member| parsed("members", &member.endpoint)).collect();
     };
     if !cluster.spec.members.is_empty() {
@@ -89,7 +89,7 @@ pub(crate) fn official_pod(host: &str) -> Option<String> {
 
 /// The cluster as `discovery.endpoint` lists it, or else the first known replica that does. `open` makes a connection.
 pub(super) async fn discover(
-    cluster: &ExtendedCluster,
+    cluster: &PublicationCluster,
     discovery: &Discovery,
     open: impl Fn(Vec<Endpoint>) -> Result<Connection, Finding>,
 ) -> Result<Vec<ClusterRow>, Finding> {

@@ -19,10 +19,7 @@ pub(crate) mod set;
 pub(crate) mod status;
 pub(crate) mod terms;
 
-use crate::api::{
-    self, AccessAdditions, ClusterPublication, ConditionType, ExtendedCluster, ExtendedPublication,
-    PublicationCluster, is_true,
-};
+use crate::api::{self, AccessRule, ClusterPublication, ConditionType, PublicationCluster, is_true};
 use credentials::deadlines;
 use k8s_openapi::api::core::v1::Namespace;
 use kube::{Api, Client, ResourceExt};
@@ -44,28 +41,28 @@ use std::collections::{BTreeMap, BTreeSet};
 const INVOCATION_CHARS_MAX: usize = 256;
 const INVOCATION_BYTES_MAX: usize = 512;
 
-/// The platform lets this object publish there. Returns the additions of every access entry that admits it.
+/// The platform lets this object publish there. Returns every access entry that admits it.
 pub(crate) async fn admitted<'a>(
     client: &Client,
-    object: &ExtendedPublication,
-    cluster: &'a ExtendedCluster,
-) -> Result<Vec<&'a AccessAdditions>, Finding> {
+    object: &ClusterPublication,
+    cluster: &'a PublicationCluster,
+) -> Result<Vec<&'a AccessRule>, Finding> {
     let own = object.namespace().unwrap_or_default();
     let namespace = cluster.namespace().unwrap_or_default();
     let database = &object.spec.database;
     let rules = &cluster.spec.access;
     let labels = selected_labels(client, cluster, &own).await?;
-    let admits = |at: &usize| rules[*at].admits(&namespace, &own, &labels, database);
-    let admitting: Vec<usize> = (0..rules.len()).filter(admits).collect();
+    let admitting =
+        Vec::from_iter(rules.iter().filter(|rule| rule.admits(&namespace, &own, &labels, database)));
     // What was sent is carried through, also when the request table is no longer configured.
     let sent =
         object.status.as_ref().is_some_and(|status| status.holds_slot() && status.dispatch_time.is_some());
-    let counts = |at: &usize| sent || is_own_entry(object, cluster.additions().access.get(*at));
+    let counts = |rule: &&AccessRule| sent || is_own_entry(object, rule);
     if admitting.iter().any(counts) {
         references::permitted(object, |other| {
-            (0..rules.len()).filter(counts).any(|at| rules[at].admits(&namespace, &own, &labels, other))
+            rules.iter().filter(counts).any(|rule| rule.admits(&namespace, &own, &labels, other))
         })?;
-        return Ok(admitting.into_iter().filter_map(|at| cluster.additions().access.get(at)).collect());
+        return Ok(admitting);
     }
     Err(not_admitted(cluster, &own, database))
 }
@@ -105,8 +102,8 @@ fn not_admitted(cluster: &PublicationCluster, own: &str, database: &str) -> Find
 }
 
 /// W-2: a request from SQL has the rights and defaults of its table's access entry only. Other objects have those of any entry.
-fn is_own_entry(object: &ClusterPublication, entry: Option<&AccessAdditions>) -> bool {
-    let requests = entry.and_then(|entry| entry.sql_requests.as_ref());
+fn is_own_entry(object: &ClusterPublication, entry: &AccessRule) -> bool {
+    let requests = entry.sql_requests.as_ref();
     object.request_table().is_none_or(|table| requests.is_some_and(|requests| requests.table == table))
 }
 
@@ -223,18 +220,18 @@ pub(crate) fn invocation(object: &ClusterPublication) -> Result<Invocation, Find
 /// the operation that an object asks for.
 pub(crate) fn intent(
     kube_uid: &str,
-    object: &ExtendedPublication,
+    object: &ClusterPublication,
     cluster: &PublicationCluster,
     root: RootId,
     now_ms: u64,
 ) -> Result<Intent, Finding> {
     let spec = &object.spec;
     let names = names(object, &cluster.spec.cluster_name)?;
-    let rows = match object.additions().rebuild {
+    let rows = match object.spec.rebuild {
         Some(_) => RowExpectation::Between { min: 0, max: None },
         None => rows(object)?,
     };
-    let plan = terms::with_additions(plan_digest(&spec.candidate, rows), object);
+    let plan = api::digests::whole_plan(plan_digest(&spec.candidate, rows), spec);
     let invocation = invocation(object)?;
     let namespace = object.namespace().unwrap_or_default();
     let created_ms = created_ms(object);

@@ -4,9 +4,8 @@ use super::credentials::{Asker, connect_rebuild_user};
 use super::{checks, not_admitted, scope, selected_labels};
 use crate::api::tracking::inherited_labels;
 use crate::api::{
-    ClusterPublication, ClusterPublicationSpec, Cutover, ExtendedCluster, ExtendedPublication,
-    PublicationAdditions, RebuildDefinition, RebuildRef, RebuildRisk, RowExpectation, TableRebuild,
-    TableRebuildSpec,
+    ClusterPublication, ClusterPublicationSpec, Cutover, PublicationCluster, RebuildDefinition, RebuildRef,
+    RebuildRisk, RowExpectation, TableRebuild, TableRebuildSpec,
 };
 use crate::clickhouse::Authority;
 use crate::clickhouse::rebuild::Servers;
@@ -34,7 +33,7 @@ const ONLY_COMPARISON: &str = "clickhouse.dpone.dev/test-only-comparison";
 /// With this one, a table of a million rows is treated like one of a billion. The binary that ships ignores it too.
 const SMALL_THRESHOLDS: &str = "clickhouse.dpone.dev/test-small-thresholds";
 
-pub(crate) fn cluster_of(object: &TableRebuild) -> ObjectRef<ExtendedCluster> {
+pub(crate) fn cluster_of(object: &TableRebuild) -> ObjectRef<PublicationCluster> {
     let reference = &object.spec.cluster_ref;
     ObjectRef::new(&reference.name).within(reference.namespace_or(&object.namespace().unwrap_or_default()))
 }
@@ -59,7 +58,7 @@ pub(crate) fn redesign(definition: RebuildDefinition) -> Redesign {
 }
 
 /// The publication that switches the table.
-pub(crate) fn publication(object: &TableRebuild) -> ExtendedPublication {
+pub(crate) fn publication(object: &TableRebuild) -> ClusterPublication {
     let (spec, name, uid) = (object.spec.clone(), object.name_any(), object.uid().unwrap_or_default());
     let own = format!("{}-{uid:.8}", format!("{name:.200}").trim_end_matches(['.', '-']));
     let mut publication = ClusterPublication::new(
@@ -72,24 +71,20 @@ pub(crate) fn publication(object: &TableRebuild) -> ExtendedPublication {
             // An operator that does not know rebuilds must not publish a candidate that is half filled.
             rows: RowExpectation { min: Some(1 << 53), ..RowExpectation::default() },
             invocation_id: Some(format!("rebuild:{uid}")),
-            admission_deadline_seconds: None,
+            rebuild: Some(RebuildRef { name, uid }),
+            checks: spec.checks,
+            approval: spec.approval,
+            retain: spec.retain,
+            ..ClusterPublicationSpec::default()
         },
     );
     publication.metadata.namespace = object.namespace();
     publication.metadata.labels = Some(inherited_labels(object)).filter(|it| !it.is_empty());
-    let rebuild = Some(RebuildRef { name, uid });
-    let additions = PublicationAdditions {
-        rebuild,
-        checks: spec.checks,
-        approval: spec.approval,
-        retain: spec.retain,
-        ..Default::default()
-    };
-    ExtendedPublication::new(publication, additions)
+    publication
 }
 
 /// A pause must be lifted also while the cluster is not ready.
-pub(crate) fn last_root(cluster: &ExtendedCluster) -> Result<RootId, Finding> {
+pub(crate) fn last_root(cluster: &PublicationCluster) -> Result<RootId, Finding> {
     let shown = cluster.status.as_ref().and_then(|status| RootId::try_from(status.facade_root.clone()?).ok());
     shown.map_or_else(|| super::root(cluster), Ok)
 }
@@ -97,7 +92,7 @@ pub(crate) fn last_root(cluster: &ExtendedCluster) -> Result<RootId, Finding> {
 /// The request as far as the object says it. It only lifts a pause until [`permit`] has passed.
 pub(crate) fn request(
     object: &TableRebuild,
-    cluster: &ExtendedCluster,
+    cluster: &PublicationCluster,
     kube_uid: &str,
 ) -> Result<Request, Finding> {
     let (spec, publication) = (&object.spec, publication(object));
@@ -192,43 +187,36 @@ fn bytes(quantity: &IntOrString) -> Option<u64> {
 /// The platform lets this rebuild run. Gives the request its databases and its workload, and the servers their `rebuildUser`.
 pub(crate) async fn permit(
     (client, asker): (&Client, Asker),
-    (object, cluster): (&TableRebuild, &ExtendedCluster),
+    (object, cluster): (&TableRebuild, &PublicationCluster),
     request: &mut Request,
     servers: &mut Servers<'_>,
 ) -> Result<(), Finding> {
     let (own, database) = (&request.owner.namespace, &request.names.database);
     let (namespace, labels) =
         (cluster.namespace().unwrap_or_default(), selected_labels(client, cluster, own).await?);
-    let rules = cluster
-        .spec
-        .access
-        .iter()
-        .enumerate()
-        .filter(|(_, it)| it.namespaces.matches(&namespace, own, &labels));
+    let rules = cluster.spec.access.iter().filter(|rule| rule.namespaces.matches(&namespace, own, &labels));
     let admitting: Vec<_> =
-        rules.clone().filter(|(_, it)| it.admits(&namespace, own, &labels, database)).collect();
+        rules.clone().filter(|rule| rule.admits(&namespace, own, &labels, database)).collect();
     if admitting.is_empty() {
         return Err(not_admitted(cluster, own, database));
     }
-    let user_of = |at: usize| cluster.additions().access.get(at)?.rebuild_user.as_ref();
-    let user = admitting.iter().find_map(|(at, _)| user_of(*at));
+    let user = admitting.iter().find_map(|rule| rule.rebuild_user.as_ref());
     let user = user.ok_or_else(|| {
         let message = format!("clusterRef: the access entry for database {database} has no rebuildUser; ask the platform to add one, which `init --rebuilds` does");
         Rule::Y1.blocks(ErrorCode::ReferenceDenied, message)
     })?;
-    if request.flow.destination.crosses_shards() && cluster.additions().accept.internal_replication_off {
+    if request.flow.destination.crosses_shards() && cluster.spec.accept.internal_replication_off {
         let message = "rebalance: without internal_replication, each replica would store every moved row again; turn it on, and remove accept.internalReplicationOff";
         return Err(Rule::Y14.blocks(ErrorCode::UnsupportedTopology, message));
     }
     servers.user = Some(connect_rebuild_user(client, cluster, &user.secret_ref.name, asker).await?);
     servers.memory_bytes = checks::limits(cluster).memory_bytes;
-    let mut entries =
-        admitting.iter().filter_map(|(at, _)| user_of(*at).and(cluster.additions().access.get(*at)));
+    let mut entries = admitting.iter().filter(|rule| rule.rebuild_user.is_some());
     request.workload = entries.find_map(|it| Some(it.hold_writers.as_ref()?.workload.clone()));
     // `grants` lets the operator pause tables only there.
     request.databases = rules
-        .filter(|(at, _)| user_of(*at).is_some())
-        .flat_map(|(_, it)| &it.databases)
+        .filter(|rule| rule.rebuild_user.is_some())
+        .flat_map(|rule| &rule.databases)
         .filter_map(scope)
         .collect();
     checks::list(&object.spec.checks).map(drop)

@@ -1,6 +1,6 @@
 //! U-1: from `spec.references` to the protocol's terms.
 
-use crate::api::{self, ExtendedPublication};
+use crate::api::{self, ClusterPublication};
 use publication_protocol::admission::references::{KEY_COLUMNS_MAX, REFERENCES_MAX};
 use publication_protocol::record::Reference;
 use publication_protocol::sql::parse::TableName;
@@ -11,9 +11,9 @@ use publication_protocol::types::limits::NAME_BYTES_MAX;
 use publication_protocol::types::rule::Rule;
 
 /// The references of a spec. This repeats the CRD's rules, for `plan`.
-pub(super) fn declared(object: &ExtendedPublication) -> Result<Option<Vec<Reference>>, Finding> {
+pub(super) fn declared(object: &ClusterPublication) -> Result<Option<Vec<Reference>>, Finding> {
     let own = TableName { database: object.spec.database.clone(), table: object.spec.target.clone() };
-    object.additions().references.as_deref().map(|given| list(given, &own)).transpose()
+    object.spec.references.as_deref().map(|given| list(given, &own)).transpose()
 }
 
 fn list(given: &[api::Reference], own: &TableName) -> Result<Vec<Reference>, Finding> {
@@ -63,10 +63,10 @@ fn one(given: &api::Reference, earlier: &[api::Reference], own: &TableName) -> R
 
 /// A reference restricts what others may publish, so its author must be allowed to publish the other table too.
 pub(super) fn permitted(
-    object: &ExtendedPublication,
+    object: &ClusterPublication,
     may_publish: impl Fn(&str) -> bool,
 ) -> Result<(), Finding> {
-    for (at, given) in object.additions().references.iter().flatten().enumerate() {
+    for (at, given) in object.spec.references.iter().flatten().enumerate() {
         if let Some(database) = given.database.as_deref().filter(|database| !may_publish(database)) {
             let message = format!(
                 "references[{at}]: this namespace may not publish {database}.{}; the platform grants it in the PublicationCluster's spec.access",

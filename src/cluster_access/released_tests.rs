@@ -1,7 +1,7 @@
 //! An object that a release worked on must find its own Keeper record after an upgrade.
 
 use super::{intent, rebuild};
-use crate::api::{ExtendedPublication, PublicationCluster, PublicationPlan, PublicationPrune, TableRebuild};
+use crate::api::{ClusterPublication, PublicationCluster, PublicationPlan, PublicationPrune, TableRebuild};
 use publication_protocol::driver::rebuild::Success;
 use publication_protocol::record::Payload;
 use serde::{Serialize, de::DeserializeOwned};
@@ -25,7 +25,7 @@ const REBUILDS_0_1_7: &str = include_str!("../../tests/fixtures/0.1.7/tablerebui
 #[test]
 fn released_objects_keep_their_operation_ids() {
     let cluster: PublicationCluster = serde_json::from_str(CLUSTERS.lines().last().unwrap()).unwrap();
-    let objects: Vec<ExtendedPublication> =
+    let objects: Vec<ClusterPublication> =
         PUBLICATIONS.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     for line in RECORDS.lines() {
         let row: Value = serde_json::from_str(line).unwrap();
@@ -40,7 +40,7 @@ fn released_objects_keep_their_operation_ids() {
 /// Compares each record with its object, and returns how many have one.
 fn operation_ids_kept(clusters: &str, publications: &str, records: &str) -> usize {
     let cluster: PublicationCluster = serde_json::from_str(clusters.lines().last().unwrap()).unwrap();
-    let objects: Vec<ExtendedPublication> =
+    let objects: Vec<ClusterPublication> =
         publications.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     let mut compared = 0;
     for line in records.lines() {
@@ -48,7 +48,7 @@ fn operation_ids_kept(clusters: &str, publications: &str, records: &str) -> usiz
         let stored: Value = serde_json::from_str(row["payload"].as_str().unwrap()).unwrap();
         let (owner, root) = (&stored["owner"], serde_json::from_value(stored["root"].clone()).unwrap());
         // A publication also owns the records of its guests and of its placement steps.
-        let owns = |it: &&ExtendedPublication| {
+        let owns = |it: &&ClusterPublication| {
             it.metadata.uid.as_deref() == owner["uid"].as_str()
                 && stored["names"]["candidate"] == it.spec.candidate
         };
@@ -167,9 +167,9 @@ fn a_new_spec_field_makes_another_operation() {
     let operation = |distribute_by: Value| {
         let mut json: Value = serde_json::from_str(PUBLICATIONS.lines().next().unwrap()).unwrap();
         json["spec"]["distributeBy"] = distribute_by;
-        let object: ExtendedPublication = serde_json::from_value(json).unwrap();
+        let object: ClusterPublication = serde_json::from_value(json).unwrap();
         let written = serde_json::to_value(&object).unwrap();
-        assert_eq!(serde_json::from_value::<ExtendedPublication>(written).unwrap(), object);
+        assert_eq!(serde_json::from_value::<ClusterPublication>(written).unwrap(), object);
         intent("kube", &object, &cluster, stored.root, 0).unwrap().operation
     };
     let by = |table: &str| operation(serde_json::json!({"table": table}));

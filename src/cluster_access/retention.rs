@@ -1,6 +1,6 @@
 //! `retain` and `restore`, from the spec to the protocol and from the record to the status.
 
-use crate::api::{AccessAdditions, ExtendedPublication, PartitionId, RETAIN_SECONDS_MAX, RetainedStatus};
+use crate::api::{AccessRule, ClusterPublication, PartitionId, RETAIN_SECONDS_MAX, RetainedStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 use publication_protocol::record::{Extension, Record, Retained, Retention};
@@ -11,9 +11,9 @@ use publication_protocol::types::limits::RETAINED_MAX;
 use publication_protocol::types::rule::Rule;
 
 /// The object's own `retain`, or else the longest default of the access entries that admit it.
-pub(super) fn asked(object: &ExtendedPublication, entries: &[&AccessAdditions]) -> Retention {
-    let spec = object.additions();
-    let own = entries.iter().filter(|entry| super::is_own_entry(object, Some(entry)));
+pub(super) fn asked(object: &ClusterPublication, entries: &[&AccessRule]) -> Retention {
+    let spec = &object.spec;
+    let own = entries.iter().filter(|entry| super::is_own_entry(object, entry));
     let default = own.filter_map(|entry| entry.retain.as_ref()).map(|retain| retain.seconds).max();
     let seconds = spec.retain.as_ref().map(|retain| retain.seconds).or(default);
     let restores =
@@ -22,8 +22,8 @@ pub(super) fn asked(object: &ExtendedPublication, entries: &[&AccessAdditions]) 
 }
 
 /// What the CRD refuses of the two fields.
-pub(super) fn check(object: &ExtendedPublication) -> Vec<Finding> {
-    let spec = object.additions();
+pub(super) fn check(object: &ClusterPublication) -> Vec<Finding> {
+    let spec = &object.spec;
     let seconds = spec.retain.as_ref().map(|retain| retain.seconds);
     let mut wrong = Vec::new();
     if seconds.is_some_and(|seconds| !(0..=RETAIN_SECONDS_MAX).contains(&seconds)) {

@@ -1,13 +1,13 @@
 //! S-1: what a PublicationSet can have wrong beyond its single tables.
 
-use crate::api::{ExtendedSet, SetTable};
+use crate::api::{PublicationSet, SetTable};
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::Finding;
 use publication_protocol::types::identity::Names;
 use publication_protocol::types::rule::Rule;
 
 /// It needs no cluster, so `plan` and the operator can ask first.
-pub(crate) fn check(set: &ExtendedSet) -> Result<(), Finding> {
+pub(crate) fn check(set: &PublicationSet) -> Result<(), Finding> {
     let tables = &set.spec.tables;
     let names = |SetTable { database, target, candidate, .. }| Names {
         cluster: String::new(),

@@ -1,13 +1,12 @@
-//! From the spec fields that were added after release 0.1.0 to what the protocol asks for.
+//! From the options of a spec to what the protocol asks for.
 
 use crate::api::{
-    AccessAdditions, COPIED_FROM_ANNOTATION, ExtendedCluster, ExtendedPublication, PartitionId,
-    StaleCandidates, TargetWrites,
+    AccessRule, COPIED_FROM_ANNOTATION, ClusterPublication, PartitionId, PublicationCluster, StaleCandidates,
+    TargetWrites,
 };
 use kube::ResourceExt;
 use publication_protocol::admission::Terms;
 use publication_protocol::admission::partitions::PartitionTerms;
-use publication_protocol::types::canonical::{Canonical, Digest};
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::Finding;
 use publication_protocol::types::rule::Rule;
@@ -15,60 +14,52 @@ use publication_protocol::types::rule::Rule;
 /// What the object and its cluster ask for beyond the intent. `entries` are the entries of `spec.access` that admit the
 /// object, in their order.
 pub(crate) fn terms(
-    object: &ExtendedPublication,
-    cluster: &ExtendedCluster,
-    entries: &[&AccessAdditions],
+    object: &ClusterPublication,
+    cluster: &PublicationCluster,
+    entries: &[&AccessRule],
 ) -> Result<Terms, Finding> {
     if let Some(invalid) = check(object).into_iter().next() {
         return Err(invalid);
     }
     let mut terms = Terms::default();
-    terms.allow_empty_shards = object.additions().rows.allow_empty_shards;
-    terms.unreplicated_targets = cluster.additions().accept.unreplicated_targets;
+    terms.allow_empty_shards = object.spec.rows.allow_empty_shards;
+    terms.unreplicated_targets = cluster.spec.accept.unreplicated_targets;
     terms.automatic_repair = cluster.repairs_automatically();
-    terms.refuses_stale = cluster.additions().stale_candidates == Some(StaleCandidates::Refuse);
-    terms.refuses_writes = cluster.additions().target_writes == Some(TargetWrites::Refuse);
-    terms.discards_writes = object.additions().discard_writes;
+    terms.refuses_stale = cluster.spec.stale_candidates == Some(StaleCandidates::Refuse);
+    terms.refuses_writes = cluster.spec.target_writes == Some(TargetWrites::Refuse);
+    terms.discards_writes = object.spec.discard_writes;
     terms.invocation.clone_from(&object.spec.invocation_id);
-    terms.distribute_by = object.additions().distribute_by.as_ref().map(|by| by.table.clone());
+    terms.distribute_by = object.spec.distribute_by.as_ref().map(|by| by.table.clone());
     terms.copied_from = object.annotations().get(COPIED_FROM_ANNOTATION).cloned();
     terms.retention = super::retention::asked(object, entries);
     terms.checks = super::checks::terms(object, entries)?;
     terms.references.declared = super::references::declared(object)?;
     terms.partitions = partitions(object);
     terms.checks.partitions.clone_from(&terms.partitions.list);
-    if let Some(rebuild) = &object.additions().rebuild {
+    if let Some(rebuild) = &object.spec.rebuild {
         terms.for_rebuild(rebuild.uid.clone());
     }
     Ok(terms)
 }
 
-/// What the additions of a manifest can have wrong by themselves. `plan` asks no API server, so this repeats the CRD's rules.
-pub(crate) fn check(object: &ExtendedPublication) -> Vec<Finding> {
+/// What the options of a manifest can have wrong by themselves. `plan` asks no API server, so this repeats the CRD's rules.
+pub(crate) fn check(object: &ClusterPublication) -> Vec<Finding> {
     let mut findings = super::retention::check(object);
-    if object.additions().distribute_by.as_ref().is_some_and(|by| !by.is_valid()) {
+    if object.spec.distribute_by.as_ref().is_some_and(|by| !by.is_valid()) {
         let message = "distributeBy.table: must have 1 to 200 characters and no control characters";
         findings.push(Rule::Api.blocks(ErrorCode::SpecInvalid, message));
     }
     // The cluster's name and the table names are checked elsewhere.
     findings
         .extend(super::names(object, "cluster").iter().flat_map(|names| partitions(object).faults(names)));
-    findings.extend(super::checks::list(&object.additions().checks).err());
+    findings.extend(super::checks::list(&object.spec.checks).err());
     findings.extend(super::references::declared(object).err());
     findings
 }
 
-fn partitions(object: &ExtendedPublication) -> PartitionTerms {
+fn partitions(object: &ClusterPublication) -> PartitionTerms {
     let ids = |list: &[PartitionId]| list.iter().map(|id| id.0.clone()).collect();
     let mut terms = PartitionTerms::default();
-    (terms.list, terms.may_be_empty) =
-        (ids(&object.additions().partitions), ids(&object.additions().empty_partitions));
+    (terms.list, terms.may_be_empty) = (ids(&object.spec.partitions), ids(&object.spec.empty_partitions));
     terms
-}
-
-/// O-1: the plan digest covers every addition that the object uses. Without any it is that of release 0.1.0.
-pub(super) fn with_additions(plan: Digest, object: &ExtendedPublication) -> Digest {
-    let Some(mut added) = object.added_fields() else { return plan };
-    added.sort_all_objects();
-    Canonical::new("plan-additions/v1").bytes(plan.bytes()).text(&added.to_string()).digest()
 }

@@ -1,7 +1,7 @@
 //! what the other controllers ask of the upkeep, and what it tells the PublicationCluster's status.
 
 use super::per_object::PerObject;
-use crate::api::{ConditionType, ExtendedCluster, Reason, repair_blocked};
+use crate::api::{ConditionType, PublicationCluster, Reason, repair_blocked};
 use crate::environment::now;
 use crate::kubernetes::conditions::Conditions;
 use kube::runtime::reflector::ObjectRef;
@@ -18,7 +18,7 @@ pub(crate) type Target = (String, String);
 /// A request to read one target's record.
 #[derive(Debug)]
 pub(crate) struct Look {
-    pub(crate) cluster: ObjectRef<ExtendedCluster>,
+    pub(crate) cluster: ObjectRef<PublicationCluster>,
     pub(crate) target: Target,
     /// No later than this, by the wall clock.
     pub(crate) by_ms: u64,
@@ -88,7 +88,7 @@ pub(crate) struct Agenda {
 impl Agenda {
     pub(crate) fn look_at(
         &self,
-        cluster: ObjectRef<ExtendedCluster>,
+        cluster: ObjectRef<PublicationCluster>,
         target: Target,
         within_ms: u64,
         retry: bool,
@@ -97,7 +97,7 @@ impl Agenda {
     }
 
     /// the same for a target that retains nothing, but has a repair or a fenced name.
-    pub(crate) fn look_after(&self, cluster: ObjectRef<ExtendedCluster>, target: Target, within_ms: u64) {
+    pub(crate) fn look_after(&self, cluster: ObjectRef<PublicationCluster>, target: Target, within_ms: u64) {
         self.add(Look { cluster, target, by_ms: now().wall_ms + within_ms, retry: false, retains: false });
     }
 

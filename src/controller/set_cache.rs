@@ -1,6 +1,6 @@
 //! The watched PublicationSets, and their tables as publications.
 
-use crate::api::{ExtendedPublication, ExtendedSet};
+use crate::api::{ClusterPublication, PublicationSet};
 use crate::kubernetes::listed::Listed;
 use crate::kubernetes::scope::Scope;
 use crate::kubernetes::undecodable::Undecodable;
@@ -17,14 +17,14 @@ const ASK_AFTER: Duration = Duration::from_secs(2);
 
 /// A set, and the views that were made of it.
 pub(crate) struct Viewed {
-    pub(crate) set: Arc<ExtendedSet>,
-    /// See [`ExtendedSet::as_whole`].
-    pub(crate) whole: ExtendedPublication,
-    pub(crate) tables: Vec<Arc<ExtendedPublication>>,
+    pub(crate) set: Arc<PublicationSet>,
+    /// See [`PublicationSet::as_whole`].
+    pub(crate) whole: ClusterPublication,
+    pub(crate) tables: Vec<Arc<ClusterPublication>>,
 }
 
 pub(crate) struct SetCache {
-    pub(crate) store: Store<ExtendedSet>,
+    pub(crate) store: Store<PublicationSet>,
     /// The sets that are missing from the store because they do not decode.
     pub(crate) undecodable: Undecodable,
     /// By UID. Every reconcile of a publication asks for all tables.
@@ -32,7 +32,7 @@ pub(crate) struct SetCache {
 }
 
 impl SetCache {
-    pub(crate) fn new(store: Store<ExtendedSet>, client: &Client) -> Self {
+    pub(crate) fn new(store: Store<PublicationSet>, client: &Client) -> Self {
         Self { store, undecodable: Undecodable::new(client), viewed: Mutex::default() }
     }
 
@@ -55,7 +55,7 @@ impl SetCache {
         known.values().cloned().collect()
     }
 
-    pub(crate) fn get(&self, namespace: &str, name: &str) -> Option<Arc<ExtendedSet>> {
+    pub(crate) fn get(&self, namespace: &str, name: &str) -> Option<Arc<PublicationSet>> {
         self.store.get(&ObjectRef::new(name).within(namespace))
     }
 }
@@ -70,7 +70,7 @@ pub(crate) fn is_forbidden(error: &kube::Error) -> bool {
 pub(crate) async fn until_forbidden(client: &Client, scope: &Scope) {
     loop {
         tokio::time::sleep(ASK_AFTER).await;
-        for api in scope.apis::<Listed<ExtendedSet>>(client) {
+        for api in scope.apis::<Listed<PublicationSet>>(client) {
             if api.list(&ListParams::default().limit(1)).await.is_err_and(|error| is_forbidden(&error)) {
                 tracing::warn!(
                     "the operator may not list PublicationSets, so they wait; see docs/operations/upgrade.md"

@@ -5,7 +5,7 @@ use super::publication::{Context, set};
 use super::running::{PUBLICATIONS, Stop, run_controller};
 use super::set_cache::until_forbidden;
 use super::shared::WokenSet;
-use crate::api::ExtendedSet;
+use crate::api::PublicationSet;
 use crate::kubernetes::watch::changes;
 use futures::channel::mpsc::UnboundedReceiver;
 use futures::{StreamExt, stream};
@@ -19,7 +19,7 @@ use tokio::sync::Notify;
 /// Runs until `stop` comes to pass and what is under way has ended.
 pub(super) async fn run(
     ctx: Arc<Context>,
-    writer: Writer<ExtendedSet>,
+    writer: Writer<PublicationSet>,
     (woken, clusters): (UnboundedReceiver<WokenSet>, UnboundedReceiver<ChangedCluster>),
     stop: Stop,
 ) {
@@ -39,7 +39,7 @@ pub(super) async fn run(
         writer,
         cache.undecodable.clone(),
         listed,
-        super::requests::watching::<ExtendedSet>(&shared),
+        super::requests::watching::<PublicationSet>(&shared),
     );
     let woken = woken.map({
         let ctx = Arc::clone(&ctx);

@@ -4,7 +4,7 @@ use super::claims::Claims;
 use super::queues::Queues;
 use super::set_cache::SetCache;
 use crate::api::{
-    ExtendedCluster, ExtendedPublication, ExtendedSet, PublicationApproval, TableRebuild, table_of_set,
+    ClusterPublication, PublicationApproval, PublicationCluster, PublicationSet, TableRebuild, table_of_set,
 };
 use crate::environment::now;
 use crate::kubernetes::leader::Term;
@@ -64,10 +64,10 @@ impl Shared {
 
 /// The watched objects, and what tells whether they are current.
 pub(crate) struct Caches {
-    pub(crate) clusters: Store<ExtendedCluster>,
-    pub(crate) publications: Store<ExtendedPublication>,
+    pub(crate) clusters: Store<PublicationCluster>,
+    pub(crate) publications: Store<ClusterPublication>,
     pub(crate) sets: SetCache,
-    pub(crate) verdicts: Store<crate::api::ExtendedVerdict>,
+    pub(crate) verdicts: Store<crate::api::PublicationVerdict>,
     pub(crate) approvals: Store<PublicationApproval>,
     /// Not part of `ready`: a role that may not list approvals must stop only the publications that need one.
     pub(crate) approvals_ready: Arc<Readiness>,
@@ -83,7 +83,7 @@ pub(crate) struct Caches {
 
 impl Caches {
     /// Every ClusterPublication, and every table of a PublicationSet as a publication.
-    pub(crate) fn tables(&self) -> Vec<Arc<ExtendedPublication>> {
+    pub(crate) fn tables(&self) -> Vec<Arc<ClusterPublication>> {
         let mut all = self.publications.state();
         all.extend(self.sets.all().iter().flat_map(|viewed| viewed.tables.iter().cloned()));
         all
@@ -122,13 +122,13 @@ impl StopFlag {
 /// Asks a controller to reconcile an object now. A send fails only after that controller has ended, and is then ignored.
 #[derive(Debug, Clone)]
 pub(crate) struct Wakeups {
-    publications: UnboundedSender<ObjectRef<ExtendedPublication>>,
-    after_verdict: UnboundedSender<ObjectRef<ExtendedPublication>>,
-    clusters: UnboundedSender<ObjectRef<ExtendedCluster>>,
+    publications: UnboundedSender<ObjectRef<ClusterPublication>>,
+    after_verdict: UnboundedSender<ObjectRef<ClusterPublication>>,
+    clusters: UnboundedSender<ObjectRef<PublicationCluster>>,
     approvals: UnboundedSender<ObjectRef<PublicationApproval>>,
     sets: UnboundedSender<WokenSet>,
-    placements: UnboundedSender<ObjectRef<ExtendedCluster>>,
-    paused: UnboundedSender<ObjectRef<ExtendedCluster>>,
+    placements: UnboundedSender<ObjectRef<PublicationCluster>>,
+    paused: UnboundedSender<ObjectRef<PublicationCluster>>,
     rebuilds: UnboundedSender<ObjectRef<TableRebuild>>,
     /// A rebuild that has paused inserts waits within its pass, until its publication has written its record.
     pub(crate) switching: tokio::sync::watch::Sender<()>,
@@ -136,12 +136,12 @@ pub(crate) struct Wakeups {
 
 /// The receiving ends of [`Wakeups`].
 pub(crate) struct Woken {
-    pub(crate) publications: UnboundedReceiver<ObjectRef<ExtendedPublication>>,
-    pub(crate) after_verdict: UnboundedReceiver<ObjectRef<ExtendedPublication>>,
-    pub(crate) clusters: UnboundedReceiver<ObjectRef<ExtendedCluster>>,
+    pub(crate) publications: UnboundedReceiver<ObjectRef<ClusterPublication>>,
+    pub(crate) after_verdict: UnboundedReceiver<ObjectRef<ClusterPublication>>,
+    pub(crate) clusters: UnboundedReceiver<ObjectRef<PublicationCluster>>,
     pub(crate) approvals: UnboundedReceiver<ObjectRef<PublicationApproval>>,
-    pub(crate) placements: UnboundedReceiver<ObjectRef<ExtendedCluster>>,
-    pub(crate) paused: UnboundedReceiver<ObjectRef<ExtendedCluster>>,
+    pub(crate) placements: UnboundedReceiver<ObjectRef<PublicationCluster>>,
+    pub(crate) paused: UnboundedReceiver<ObjectRef<PublicationCluster>>,
     pub(crate) rebuilds: UnboundedReceiver<ObjectRef<TableRebuild>>,
     pub(crate) sets: UnboundedReceiver<WokenSet>,
 }
@@ -149,7 +149,7 @@ pub(crate) struct Woken {
 /// A set to reconcile.
 #[derive(Debug)]
 pub(crate) struct WokenSet {
-    pub(crate) set: ObjectRef<ExtendedSet>,
+    pub(crate) set: ObjectRef<PublicationSet>,
     /// G-4: the UID of its table that a verdict concerns.
     pub(crate) verdict_on: Option<String>,
 }
@@ -184,18 +184,18 @@ impl Wakeups {
         )
     }
 
-    pub(crate) fn publication(&self, object: &ExtendedPublication) {
+    pub(crate) fn publication(&self, object: &ClusterPublication) {
         self.publication_named(ObjectRef::from_obj(object));
     }
 
-    pub(crate) fn publication_named(&self, object: ObjectRef<ExtendedPublication>) {
+    pub(crate) fn publication_named(&self, object: ObjectRef<ClusterPublication>) {
         if !self.set_of(&object, false) {
             let _ = self.publications.unbounded_send(object);
         }
     }
 
     /// If the object is a table of a set, wakes that set.
-    fn set_of(&self, table: &ObjectRef<ExtendedPublication>, after_verdict: bool) -> bool {
+    fn set_of(&self, table: &ObjectRef<ClusterPublication>, after_verdict: bool) -> bool {
         let Some(uid) = table.extra.uid.as_ref().filter(|uid| table_of_set(uid).is_some()) else {
             return false;
         };
@@ -205,7 +205,7 @@ impl Wakeups {
     }
 
     /// G-4: a verdict that concerns this publication took effect.
-    pub(crate) fn after_verdict(&self, object: &ExtendedPublication) {
+    pub(crate) fn after_verdict(&self, object: &ClusterPublication) {
         let object = ObjectRef::from_obj(object);
         if !self.set_of(&object, true) {
             let _ = self.after_verdict.unbounded_send(object);
@@ -217,12 +217,12 @@ impl Wakeups {
     }
 
     /// Every TablePlacement of this cluster.
-    pub(crate) fn placements(&self, cluster: ObjectRef<ExtendedCluster>) {
+    pub(crate) fn placements(&self, cluster: ObjectRef<PublicationCluster>) {
         let _ = self.placements.unbounded_send(cluster);
     }
 
     /// Y-7: a rebuild has paused tables of this cluster at some time, and may have left them so.
-    pub(crate) fn paused(&self, cluster: ObjectRef<ExtendedCluster>) {
+    pub(crate) fn paused(&self, cluster: ObjectRef<PublicationCluster>) {
         let _ = self.paused.unbounded_send(cluster);
     }
 
@@ -231,7 +231,7 @@ impl Wakeups {
     }
 
     /// A publication saw something else than the cluster's status says.
-    pub(crate) fn cluster(&self, cluster: ObjectRef<ExtendedCluster>) {
+    pub(crate) fn cluster(&self, cluster: ObjectRef<PublicationCluster>) {
         let _ = self.clusters.unbounded_send(cluster);
     }
 }

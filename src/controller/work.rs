@@ -6,7 +6,7 @@ use super::{
     agenda, approval, cluster, per_object, placement, plan, prune, publication, queues, rebuild, requests,
     served_waits, set_cache, sets, upkeep, verdict,
 };
-use crate::api::{ExtendedPublication, ExtendedSet};
+use crate::api::{ClusterPublication, PublicationSet};
 use crate::environment::now;
 use crate::kubernetes::leader::Term;
 use crate::kubernetes::refused::Refused;
@@ -28,8 +28,8 @@ pub(super) struct Parts {
     pub(super) kube_uid: String,
     pub(super) name: String,
     /// The metrics count the objects in these two caches.
-    pub(super) publications: (Store<ExtendedPublication>, Writer<ExtendedPublication>),
-    pub(super) sets: (Store<ExtendedSet>, Writer<ExtendedSet>),
+    pub(super) publications: (Store<ClusterPublication>, Writer<ClusterPublication>),
+    pub(super) sets: (Store<PublicationSet>, Writer<PublicationSet>),
     pub(super) metrics: Arc<Metrics>,
     pub(super) ready: Arc<Readiness>,
     pub(super) term: Arc<Term>,
@@ -81,8 +81,8 @@ pub(super) async fn work(parts: Parts, stop: Stop) {
         after_verdict: woken.after_verdict,
         cluster_changed,
     };
-    let (wake, hash) = (shared.wake.clone(), requests::watching::<ExtendedPublication>(&shared));
-    let on_change = move |publication: &ExtendedPublication| {
+    let (wake, hash) = (shared.wake.clone(), requests::watching::<ClusterPublication>(&shared));
+    let on_change = move |publication: &ClusterPublication| {
         rebuild::wake_if_awaited(publication, &wake);
         hash(publication)
     };

@@ -2,7 +2,7 @@
 
 use super::result;
 use super::writes::{Version, patch_metadata};
-use crate::api::{ExtendedCluster, ExtendedPublication, FINALIZER, IN_USE_FINALIZER};
+use crate::api::{ClusterPublication, FINALIZER, IN_USE_FINALIZER, PublicationCluster};
 use kube::core::NamespaceResourceScope;
 use kube::{Client, Resource, ResourceExt};
 use serde::Serialize;
@@ -14,15 +14,15 @@ pub(crate) trait Guarded: Resource<Scope = NamespaceResourceScope, DynamicType =
     const FINALIZER: &'static str;
 }
 
-impl Guarded for ExtendedPublication {
+impl Guarded for ClusterPublication {
     const FINALIZER: &'static str = FINALIZER;
 }
 
-impl Guarded for crate::api::ExtendedSet {
+impl Guarded for crate::api::PublicationSet {
     const FINALIZER: &'static str = FINALIZER;
 }
 
-impl Guarded for ExtendedCluster {
+impl Guarded for PublicationCluster {
     const FINALIZER: &'static str = IN_USE_FINALIZER;
 }
 

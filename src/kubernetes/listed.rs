@@ -1,9 +1,9 @@
 //! Objects as a list or a watch gives them, whatever their authors wrote into them.
 
 use super::witness::Witness;
-use crate::api::Decode;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::Resource;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 use std::borrow::Cow;
@@ -21,7 +21,7 @@ pub(crate) struct Listed<K> {
     pub(super) witness: Option<Witness>,
 }
 
-impl<'de, K: Decode> Deserialize<'de> for Listed<K> {
+impl<'de, K: DeserializeOwned> Deserialize<'de> for Listed<K> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let mut json = Value::deserialize(deserializer)?;
         if let Some(metadata) = json.get_mut("metadata").and_then(Value::as_object_mut) {
@@ -35,7 +35,7 @@ impl<'de, K: Decode> Deserialize<'de> for Listed<K> {
             resource_version: text("resourceVersion"),
             ..ObjectMeta::default()
         };
-        let object = K::decode(&json);
+        let object = crate::api::decode::<K>(&json);
         let witness = object.as_ref().err().and_then(|_| Witness::of(&json));
         let bad_field = object.as_ref().err().map(|error| error.path().to_string());
         Ok(Self { meta, object: object.ok(), bad_field, witness })
@@ -74,7 +74,7 @@ impl<K: Resource> Resource for Listed<K> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::ExtendedPublication;
+    use crate::api::ClusterPublication;
     use kube::ResourceExt;
     use kube::core::ObjectList;
     use serde_json::json;
@@ -102,8 +102,8 @@ mod tests {
                 object("c", json!({"exact": 1}), "2026-12-19T00:00:00Z"),
             ],
         });
-        assert!(serde_json::from_value::<ObjectList<ExtendedPublication>>(list.clone()).is_err());
-        let list: ObjectList<Listed<ExtendedPublication>> = serde_json::from_value(list).unwrap();
+        assert!(serde_json::from_value::<ObjectList<ClusterPublication>>(list.clone()).is_err());
+        let list: ObjectList<Listed<ClusterPublication>> = serde_json::from_value(list).unwrap();
         assert!(list.items.iter().all(|listed| listed.resource_version().is_some()));
         assert_eq!(list.items[1].bad_field.as_deref(), Some("spec.rows"));
         let read = list.items.into_iter().map(|listed| listed.object.map(|o| o.name_any()));

@@ -292,23 +292,25 @@ mod tests {
     // proves: H-4, O-1
     #[test]
     fn the_annotations_of_0_1_7_match_their_objects() {
-        use crate::api::{ExtendedPublication, ExtendedSet};
-        with_results::<ExtendedPublication>(include_str!(
+        use crate::api::{ClusterPublication, PublicationSet};
+        with_results::<ClusterPublication>(include_str!(
             "../../tests/fixtures/0.1.7/clusterpublications.jsonl"
         ));
-        with_results::<ExtendedSet>(include_str!("../../tests/fixtures/0.1.7/publicationsets.jsonl"));
+        with_results::<PublicationSet>(include_str!("../../tests/fixtures/0.1.7/publicationsets.jsonl"));
         with_results::<TableRebuild>(include_str!("../../tests/fixtures/0.1.7/tablerebuilds.jsonl"));
     }
 
     // proves: H-4, O-1
     #[test]
     fn the_annotations_of_0_1_6_match_their_objects() {
-        use crate::api::{ExtendedPublication, ExtendedSet, ExtendedVerdict, PublicationPrune};
-        with_results::<ExtendedPublication>(include_str!(
+        use crate::api::{ClusterPublication, PublicationPrune, PublicationSet, PublicationVerdict};
+        with_results::<ClusterPublication>(include_str!(
             "../../tests/fixtures/0.1.6/clusterpublications.jsonl"
         ));
-        with_results::<ExtendedSet>(include_str!("../../tests/fixtures/0.1.6/publicationsets.jsonl"));
-        with_results::<ExtendedVerdict>(include_str!("../../tests/fixtures/0.1.6/publicationverdicts.jsonl"));
+        with_results::<PublicationSet>(include_str!("../../tests/fixtures/0.1.6/publicationsets.jsonl"));
+        with_results::<PublicationVerdict>(include_str!(
+            "../../tests/fixtures/0.1.6/publicationverdicts.jsonl"
+        ));
         with_results::<PublicationPrune>(include_str!("../../tests/fixtures/0.1.6/publicationprunes.jsonl"));
         for mut rebuild in
             with_results::<TableRebuild>(include_str!("../../tests/fixtures/0.1.6/tablerebuilds.jsonl"))

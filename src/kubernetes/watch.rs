@@ -9,7 +9,7 @@ use super::undecodable::Undecodable;
 use super::watch_backoff::with_backoff;
 use crate::api::tracking::TRACKED_BY;
 use crate::api::{
-    ClusterPublicationStatus, Decode, ExtendedCluster, ExtendedPublication, ExtendedVerdict, Outcome,
+    ClusterPublication, ClusterPublicationStatus, Outcome, PublicationCluster, PublicationVerdict,
 };
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
@@ -30,12 +30,12 @@ const PAGE_SIZE: u32 = 50;
 const WATCH_SECONDS: u32 = 60;
 
 /// What a store need not keep of an object.
-pub(crate) trait Pruned: Decode {
+pub(crate) trait Pruned: serde::de::DeserializeOwned {
     fn prune(&mut self) {}
 }
 
-impl Pruned for ExtendedCluster {}
-impl Pruned for ExtendedVerdict {}
+impl Pruned for PublicationCluster {}
+impl Pruned for PublicationVerdict {}
 impl Pruned for crate::api::PublicationApproval {}
 impl Pruned for crate::api::TablePlacement {}
 impl Pruned for crate::api::PublicationPrune {}
@@ -49,7 +49,7 @@ impl Pruned for crate::api::PublicationPlan {
     }
 }
 
-impl Pruned for ExtendedPublication {
+impl Pruned for ClusterPublication {
     /// Of a finished one nothing is read but how and when it ended, and under which facade (B-6). There may be thousands.
     fn prune(&mut self) {
         let outcome = self.status.as_ref().and_then(|it| it.outcome).filter(|_| self.is_finished());
@@ -59,7 +59,7 @@ impl Pruned for ExtendedPublication {
     }
 }
 
-impl Pruned for crate::api::ExtendedSet {
+impl Pruned for crate::api::PublicationSet {
     fn prune(&mut self) {
         let outcome = self.status.as_ref().and_then(|it| it.outcome).filter(|_| self.is_finished());
         if !prune_metadata(self, outcome) {
@@ -294,7 +294,7 @@ mod tests {
     #[test]
     fn of_a_finished_publication_stays_how_it_ended_and_its_witness() {
         let kept = |outcome: &str| {
-            let mut object: ExtendedPublication = serde_json::from_value(serde_json::json!({
+            let mut object: ClusterPublication = serde_json::from_value(serde_json::json!({
                 "apiVersion": "clickhouse.dpone.dev/v1alpha1", "kind": "ClusterPublication",
                 "metadata": {"name": "p", "namespace": "shop", "annotations": {"a": "b"}},
                 "spec": {
@@ -308,7 +308,7 @@ mod tests {
             }))
             .unwrap();
             object.prune();
-            (object.metadata.annotations.is_some(), object.into_released().status.unwrap())
+            (object.metadata.annotations.is_some(), object.status.unwrap())
         };
         let (annotated, status) = kept("Succeeded");
         assert_eq!((annotated, status.replicas_committed), (false, None));

@@ -1,6 +1,6 @@
 //! C-14: what can still be read of a publication that does not decode, if it may have sent a statement.
 
-use crate::api::ExtendedCluster;
+use crate::api::PublicationCluster;
 use kube::runtime::reflector::ObjectRef;
 use publication_protocol::types::identity::RootId;
 use serde_json::Value;
@@ -10,7 +10,7 @@ use serde_json::Value;
 pub(crate) struct Witness {
     /// `namespace/name` of the publication.
     pub(crate) name: String,
-    pub(crate) cluster: ObjectRef<ExtendedCluster>,
+    pub(crate) cluster: ObjectRef<PublicationCluster>,
     pub(crate) root: RootId,
     pub(crate) finished: bool,
 }

@@ -76,6 +76,9 @@ impl Version {
 /// All that a pass goes by: not the labels and annotations, which people and tools change at any time.
 fn content<K: Serialize>(object: &K) -> Value {
     let mut content = serde_json::to_value(object).unwrap_or_default();
+    if let Some(fields) = content.as_object_mut() {
+        fields.retain(|name, value| name != "status" || crate::api::is_written(value));
+    }
     if let Some(metadata) = content["metadata"].as_object_mut() {
         for field in ["annotations", "labels", "managedFields", "resourceVersion"] {
             metadata.remove(field);

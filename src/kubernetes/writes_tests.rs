@@ -1,5 +1,5 @@
 use super::*;
-use crate::api::{ExtendedPublication, FINALIZER};
+use crate::api::{ClusterPublication, FINALIZER};
 use crate::kubernetes::finalizer::{Finalizer, set_finalizer};
 use http::{Request, Response};
 use http_body_util::BodyExt;
@@ -33,12 +33,12 @@ impl OneObject {
         Client::new(self.clone(), "default")
     }
 
-    fn object(&self) -> ExtendedPublication {
+    fn object(&self) -> ClusterPublication {
         serde_json::from_value(self.0.lock().clone()).unwrap()
     }
 
     fn finalizers(&self) -> Vec<String> {
-        self.object().into_released().metadata.finalizers.unwrap_or_default()
+        self.object().metadata.finalizers.unwrap_or_default()
     }
 
     /// Somebody else's write.
@@ -139,7 +139,7 @@ async fn a_finalizer_goes_over_the_version_that_this_pass_wrote_itself() {
     assert!(written.is_ahead_of(&read) && !written.is_ahead_of(&server.object()));
     set_finalizer(&server.client(), &read, Finalizer::Remove, &version).await.unwrap();
     assert_eq!(server.finalizers(), Vec::<String>::new());
-    assert_eq!(server.object().into_released().status.unwrap().phase.as_deref(), Some("Completed"));
+    assert_eq!(server.object().status.unwrap().phase.as_deref(), Some("Completed"));
 }
 
 /// A pass finds some things only once, such as the warnings of admission: a label must not lose them.
@@ -158,7 +158,7 @@ async fn a_status_is_written_over_a_new_label_but_over_no_newer_status() {
         let status = json!({"phase": "Completed"});
         let written = apply_status_over(&server.client(), &read, &status, &version).await;
         assert_eq!(written.is_ok(), is_written, "{field}");
-        let phase = server.object().into_released().status.and_then(|status| status.phase);
+        let phase = server.object().status.and_then(|status| status.phase);
         assert_eq!(phase.as_deref() == Some("Completed"), is_written, "{field}");
     }
 }

@@ -55,9 +55,9 @@ fn number<K: Resource>(object: &K) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::ExtendedPublication;
+    use crate::api::ClusterPublication;
 
-    fn at(version: &str) -> ExtendedPublication {
+    fn at(version: &str) -> ClusterPublication {
         let mut object = crate::telemetry::census::tests::object("orders", 1, &serde_json::json!({}));
         object.metadata.resource_version = Some(version.to_owned());
         object

@@ -4,7 +4,7 @@ use super::assemble::{Seen, Wanted};
 use super::examine::Examiner;
 use super::manifest;
 use crate::api::{
-    ConditionType, ExtendedCluster, ExtendedPublication, Outcome, PlanMode, RowExpectation, is_true,
+    ClusterPublication, ConditionType, Outcome, PlanMode, PublicationCluster, RowExpectation, is_true,
 };
 use crate::cluster_access::checks::Runner;
 use crate::cluster_access::credentials::{Asker, connect, connect_as_caller};
@@ -39,13 +39,13 @@ pub(crate) struct Look<'a> {
 /// Reads everything about an object; a finding ends only what depends on it.
 pub(super) async fn gather(
     look: Look<'_>,
-    mut object: ExtendedPublication,
-    set: &[ExtendedPublication],
+    mut object: ClusterPublication,
+    set: &[ClusterPublication],
 ) -> (Seen, Option<(Wanted, AuditView)>) {
     let before_load = look.mode == PlanMode::BeforeLoad;
     if before_load {
         // Admission goes on only from a candidate that has its rows, so it is asked for any number.
-        object.spec.rows = RowExpectation { exact: None, min: Some(0), max: None };
+        object.spec.rows = RowExpectation { exact: None, min: Some(0), max: None, ..object.spec.rows };
         object.spec.admission_deadline_seconds = None;
         // It will be a new object. Another run with the same id may take its name meanwhile.
         (object.metadata.creation_timestamp, object.status) = (Some(Time(Timestamp::now())), None);
@@ -91,11 +91,11 @@ pub(super) async fn gather(
 /// U-2: tells a table of a set about the others. One whose spec is wrong is reported in its own plan.
 fn among(
     own: &mut Terms,
-    object: &ExtendedPublication,
-    set: &[ExtendedPublication],
-    cluster: &ExtendedCluster,
+    object: &ClusterPublication,
+    set: &[ClusterPublication],
+    cluster: &PublicationCluster,
 ) {
-    let asked = |table: &ExtendedPublication| {
+    let asked = |table: &ClusterPublication| {
         names(table, &cluster.spec.cluster_name).ok().zip(terms::terms(table, cluster, &[]).ok())
     };
     let Some((names, _)) = asked(object) else { return };
@@ -105,9 +105,9 @@ fn among(
 }
 
 /// An object that exists already: its identity and age are the operation's.
-async fn live(client: &Client, object: &mut ExtendedPublication, seen: &mut Seen) {
+async fn live(client: &Client, object: &mut ClusterPublication, seen: &mut Seen) {
     let namespace = object.namespace().unwrap_or_default();
-    let api: Api<ExtendedPublication> = Api::namespaced(client.clone(), &namespace);
+    let api: Api<ClusterPublication> = Api::namespaced(client.clone(), &namespace);
     let found = match object.metadata.name.clone().filter(|name| !name.is_empty()) {
         Some(name) => api.get_opt(&name).await.unwrap_or_else(|error| {
             seen.notes.push(unread(&format!("ClusterPublication {namespace}/{name}"), &said(&error)));
@@ -119,7 +119,7 @@ async fn live(client: &Client, object: &mut ExtendedPublication, seen: &mut Seen
     object.metadata.uid = None;
     object.status = None;
     match found {
-        Some(found) if found.spec == object.spec && found.additions() == object.additions() => {
+        Some(found) if found.spec == object.spec => {
             *object = found;
         }
         Some(_) => {
@@ -136,10 +136,10 @@ async fn live(client: &Client, object: &mut ExtendedPublication, seen: &mut Seen
 async fn cluster(
     client: &Client,
     operator: Option<&Scope>,
-    object: &ExtendedPublication,
-    set: &[ExtendedPublication],
+    object: &ClusterPublication,
+    set: &[ClusterPublication],
     seen: &mut Seen,
-) -> Option<(ExtendedCluster, Terms)> {
+) -> Option<(PublicationCluster, Terms)> {
     let own = object.namespace().unwrap_or_default();
     let reference = &object.spec.cluster_ref;
     let namespace = reference.namespace_or(&own);
@@ -147,7 +147,7 @@ async fn cluster(
         seen.notes.push(Note::of(&finding, false));
         return None;
     }
-    let api: Api<ExtendedCluster> = Api::namespaced(client.clone(), namespace);
+    let api: Api<PublicationCluster> = Api::namespaced(client.clone(), namespace);
     let found = match api.get_opt(&reference.name).await {
         Ok(Some(found)) => found,
         Ok(None) => {
@@ -187,8 +187,8 @@ async fn cluster(
 /// Connects to the servers, and reads the target's Keeper record if the cluster has a control table.
 async fn examiner(
     (client, look): (&Client, Look<'_>),
-    object: &ExtendedPublication,
-    cluster: ExtendedCluster,
+    object: &ClusterPublication,
+    cluster: PublicationCluster,
     wanted: Wanted,
     seen: &mut Seen,
 ) -> Option<Examiner> {
@@ -219,8 +219,8 @@ async fn examiner(
 
 async fn intent(
     client: &Client,
-    object: &ExtendedPublication,
-    (cluster, root): (&ExtendedCluster, Option<RootId>),
+    object: &ClusterPublication,
+    (cluster, root): (&PublicationCluster, Option<RootId>),
     seen: &mut Seen,
 ) -> Result<Intent, Finding> {
     let Some(root) = root else {
@@ -250,13 +250,13 @@ async fn intent(
     Ok(intent)
 }
 
-fn suspended(cluster: &ExtendedCluster) -> Option<Note> {
+fn suspended(cluster: &PublicationCluster) -> Option<Note> {
     let message = "the PublicationCluster is suspended. The operator starts no new publications until its spec.suspend is set to false";
     cluster.spec.suspend.then(|| plain(Level::Wait, message))
 }
 
 /// Trouble of the cluster that does not keep its facade from being used.
-fn not_ready(cluster: &ExtendedCluster) -> Option<Note> {
+fn not_ready(cluster: &PublicationCluster) -> Option<Note> {
     let conditions = &cluster.status.as_ref()?.conditions;
     let not =
         |kind: ConditionType| conditions.iter().find(|c| c.type_ == kind.as_str() && c.status == "False");

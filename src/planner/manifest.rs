@@ -1,9 +1,7 @@
 //! The manifest of `plan`: read strictly, since the API server is not asked.
 
 use super::placement;
-use crate::api::{
-    self, ClusterPublication, ClusterPublicationSpec, Decode, ExtendedPublication, PublicationAdditions,
-};
+use crate::api::{self, ClusterPublication, ClusterPublicationSpec};
 use crate::cluster_access::{invocation, names, rows};
 use crate::kubernetes::scope;
 use kube::CustomResourceExt;
@@ -20,22 +18,7 @@ const NAME_BYTES_MAX: usize = 253;
 const DEADLINE_SECONDS_MAX: i64 = 2_592_000;
 
 /// The one ClusterPublication of a YAML or JSON text; other documents in it are passed over.
-///
-/// # Errors
-/// `SPEC_INVALID`, naming field and rule. A field that [`ClusterPublication`] cannot hold is refused, not dropped.
 pub fn parse(text: &str) -> Result<ClusterPublication, Vec<Finding>> {
-    let object = parse_extended(text)?;
-    match object.added_fields() {
-        None => Ok(object.into_released()),
-        Some(_) => Err(vec![invalid("spec: has fields that only parse_extended returns".to_owned())]),
-    }
-}
-
-/// Like [`parse`], with every field of the CRD.
-///
-/// # Errors
-/// `SPEC_INVALID`, naming field and rule.
-pub fn parse_extended(text: &str) -> Result<ExtendedPublication, Vec<Finding>> {
     let mut found = documents(text).map_err(|finding| vec![finding])?;
     found.retain(|document| document["kind"] == KIND);
     let [value] = found.as_slice() else {
@@ -94,23 +77,20 @@ fn as_kubectl_sends(value: &mut Value) {
     }
 }
 
-pub(super) fn publication(value: &Value) -> Result<ExtendedPublication, Vec<Finding>> {
+pub(super) fn publication(value: &Value) -> Result<ClusterPublication, Vec<Finding>> {
     if value["kind"] != KIND {
         return Err(vec![invalid(format!("kind: must be {KIND} or PublicationSet"))]);
     }
     check_fields(value, api::spec_schema::<ClusterPublication>()).map_err(|why| vec![why])?;
-    ExtendedPublication::decode(value).map_err(|error| {
+    api::decode(value).map_err(|error| {
         let fields = wrong_fields(&value["spec"]);
         let whole = || invalid(format!("the object is invalid: {error}"));
         if fields.is_empty() { vec![whole()] } else { fields }
     })
 }
 
-/// An object of a kind whose struct has all of its fields.
 pub(super) fn object<K: CustomResourceExt + DeserializeOwned>(value: &Value) -> Result<K, Finding> {
-    let spec =
-        |mut crd: Value| crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"].take();
-    check_fields(value, serde_json::to_value(K::crd()).map(spec))?;
+    check_fields(value, api::spec_schema::<K>())?;
     K::deserialize(value).map_err(|error| invalid(format!("the object is invalid: {error}")))
 }
 
@@ -143,15 +123,15 @@ fn unknown_field(path: &str, value: &Value, schema: &Value) -> Option<String> {
 fn wrong_fields(spec: &Value) -> Vec<Finding> {
     let good =
         json!({"clusterRef": {"name": "a"}, "database": "a", "target": "a", "candidate": "a", "rows": {}});
-    let reads =
-        |spec: &Value| ClusterPublicationSpec::deserialize(spec).and(PublicationAdditions::deserialize(spec));
     let required = good.as_object().into_iter().flatten().map(|(field, _)| field.as_str());
     let missing = required.filter(|field| spec.get(field).is_none());
     let missing = missing.map(|field| invalid(format!("spec.{field}: is missing")));
     let wrong = spec.as_object().into_iter().flatten().filter_map(|(field, value)| {
         let mut tried = good.clone();
         tried[field] = value.clone();
-        reads(&tried).err().map(|error| invalid(format!("spec.{field}: {}", readable(&error))))
+        ClusterPublicationSpec::deserialize(&tried)
+            .err()
+            .map(|error| invalid(format!("spec.{field}: {}", readable(&error))))
     });
     missing.chain(wrong).collect()
 }

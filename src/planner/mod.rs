@@ -16,7 +16,7 @@ mod shards;
 
 pub(crate) use gather::{Look, said};
 
-use crate::api::{ExtendedPublication, PlanMode};
+use crate::api::{ClusterPublication, PlanMode};
 use crate::presentation::audit::{AuditView, Audited};
 use crate::presentation::note::Level;
 use crate::wait::Wait;
@@ -124,8 +124,8 @@ pub(crate) async fn answer(
 /// The plan of a publication, or of one table of a set.
 async fn planned(
     look: Look<'_>,
-    object: &ExtendedPublication,
-    set: &[ExtendedPublication],
+    object: &ClusterPublication,
+    set: &[ClusterPublication],
 ) -> Audited<ShardedReport> {
     let (mut looks, mut wait) = (before_load::Looks::default(), Wait::every_ms(250));
     loop {

@@ -3,7 +3,7 @@
 use super::Answer;
 use super::manifest::{self, object_names};
 use super::report::Verdict;
-use crate::api::{self, ExtendedCluster, Reclaim, TablePlacement};
+use crate::api::{self, PublicationCluster, Reclaim, TablePlacement};
 use crate::clickhouse::{Authority, MemberCatalog, sql};
 use crate::cluster_access::credentials::connect_as_caller;
 use crate::cluster_access::{self, no_cluster};
@@ -74,7 +74,7 @@ pub(crate) async fn answer(
 async fn look(client: &Client, object: &TablePlacement) -> kube::Result<Result<Preview, Note>> {
     let (namespace, spec) = (object.namespace().unwrap_or_default(), &object.spec);
     let refused = |finding: Finding| Note::of(&finding, finding.code == ErrorCode::EndpointUnavailable);
-    let found = Api::<ExtendedCluster>::namespaced(client.clone(), &namespace)
+    let found = Api::<PublicationCluster>::namespaced(client.clone(), &namespace)
         .get_opt(&spec.cluster_ref.name)
         .await?;
     let Some(cluster) = found else {

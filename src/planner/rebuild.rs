@@ -3,7 +3,7 @@
 use super::gather::{Look, said, unread};
 use super::manifest::{self, object_names};
 use super::{Answer, report::Verdict};
-use crate::api::{ExtendedCluster, TableRebuild, combinations};
+use crate::api::{PublicationCluster, TableRebuild, combinations};
 use crate::clickhouse::rebuild::Servers;
 use crate::cluster_access::credentials::{Asker, connect, connect_as_caller};
 use crate::cluster_access::{no_cluster, rebuild};
@@ -90,7 +90,7 @@ async fn survey(look: Look<'_>, object: &TableRebuild, view: &mut View) -> Resul
     let (own, name) = (object.namespace().unwrap_or_default(), &object.spec.cluster_ref.name);
     let home = object.spec.cluster_ref.namespace_or(&own);
     look.operator.map_or(Ok(()), |scope| scope.covers(home, name)).map_err(found)?;
-    let cluster = Api::<ExtendedCluster>::namespaced(client.clone(), home).get_opt(name).await;
+    let cluster = Api::<PublicationCluster>::namespaced(client.clone(), home).get_opt(name).await;
     let cluster =
         cluster.map_err(|error| unread(&format!("PublicationCluster {home}/{name}"), &said(&error)))?;
     let cluster = cluster.ok_or_else(|| found(no_cluster(home, name)))?;

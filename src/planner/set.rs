@@ -5,7 +5,7 @@ use super::report::Verdict;
 use super::screen::{closing, sharded_table};
 use super::shards::ShardedReport;
 use super::{Answer, manifest, planned};
-use crate::api::{self, Decode, ExtendedSet};
+use crate::api::{self, PublicationSet};
 use crate::cluster_access;
 use crate::environment::kube_now;
 use crate::presentation::audit::Audited;
@@ -41,9 +41,10 @@ pub(super) async fn answer(
     Answer::new(report.verdict, &report, screen(&report))
 }
 
-fn parse(document: &Value, namespace: Option<String>) -> Result<ExtendedSet, Finding> {
+fn parse(document: &Value, namespace: Option<String>) -> Result<PublicationSet, Finding> {
     manifest::check_fields(document, api::set_spec_schema())?;
-    let mut set = ExtendedSet::decode(document).map_err(|error| manifest::invalid(error.to_string()))?;
+    let mut set =
+        api::decode::<PublicationSet>(document).map_err(|error| manifest::invalid(error.to_string()))?;
     set.metadata.namespace = namespace;
     let cluster = &set.spec.cluster_ref;
     manifest::object_names(&set.metadata, &cluster.name, cluster.namespace.as_deref())?;
@@ -56,13 +57,13 @@ fn refused(set: String, finding: &Finding) -> SetReport {
     SetReport { verdict: Verdict::Blocked, set, findings: vec![Note::of(finding, false)], tables: Vec::new() }
 }
 
-async fn report(look: Look<'_>, mut set: ExtendedSet) -> SetReport {
+async fn report(look: Look<'_>, mut set: PublicationSet) -> SetReport {
     let namespace = set.namespace().unwrap_or_default();
     let name = format!("{namespace}/{}", set.name_any());
     let mut findings = Vec::new();
     let existing = match (look.client, set.metadata.name.as_ref().filter(|name| !name.is_empty())) {
         (Ok(client), Some(own)) => {
-            let found = Api::<ExtendedSet>::namespaced(client.clone(), &namespace).get_opt(own).await;
+            let found = Api::<PublicationSet>::namespaced(client.clone(), &namespace).get_opt(own).await;
             found.unwrap_or_else(|error| {
                 findings.push(super::gather::unread(&format!("{KIND} {name}"), &super::gather::said(&error)));
                 None
@@ -72,7 +73,7 @@ async fn report(look: Look<'_>, mut set: ExtendedSet) -> SetReport {
     };
     let identified = existing.is_some() || set.spec.invocation_id.is_some();
     match existing {
-        Some(found) if found.spec == set.spec && found.additions() == set.additions() => set = found,
+        Some(found) if found.spec == set.spec => set = found,
         Some(_) => {
             let message = format!(
                 "metadata.name: a {KIND} with this name already exists with a different spec, and specs are immutable. Choose another name"

@@ -3,7 +3,7 @@
 //! Nothing depends on them: the log and the cluster's status say what cannot be kept, and the publication ends without it.
 
 use crate::api::tracking::inherited_labels;
-use crate::api::{ClusterPublication, ExtendedCluster};
+use crate::api::{ClusterPublication, PublicationCluster};
 use crate::environment::now;
 use crate::kubernetes::refused::refusal;
 use crate::kubernetes::writes::MANAGER;
@@ -30,19 +30,19 @@ const PAUSES: [Duration; 3] = [Duration::from_millis(300), Duration::from_secs(1
 /// Writes receipts, as many as each PublicationCluster asks to keep.
 pub(crate) struct ReceiptStore {
     client: Client,
-    clusters: Store<ExtendedCluster>,
+    clusters: Store<PublicationCluster>,
     lists: Lists,
     /// Why the API server has refused the last receipt of each PublicationCluster, by its UID (O-3).
     refusals: Mutex<HashMap<String, Finding>>,
     /// Has a cluster's status written again.
-    wake: Box<dyn Fn(ObjectRef<ExtendedCluster>) + Send + Sync>,
+    wake: Box<dyn Fn(ObjectRef<PublicationCluster>) + Send + Sync>,
 }
 
 impl ReceiptStore {
     pub(crate) fn new(
         client: Client,
-        clusters: Store<ExtendedCluster>,
-        wake: impl Fn(ObjectRef<ExtendedCluster>) + Send + Sync + 'static,
+        clusters: Store<PublicationCluster>,
+        wake: impl Fn(ObjectRef<PublicationCluster>) + Send + Sync + 'static,
     ) -> Self {
         Self { client, clusters, lists: Lists::default(), refusals: Mutex::default(), wake: Box::new(wake) }
     }
@@ -52,7 +52,7 @@ impl ReceiptStore {
     }
 
     /// Each receipt has its own name in the message, so only the first refusal and its end are news.
-    fn note(&self, cluster: &ExtendedCluster, result: &kube::Result<()>) {
+    fn note(&self, cluster: &PublicationCluster, result: &kube::Result<()>) {
         let (uid, mut refusals) = (cluster.uid().unwrap_or_default(), self.refusals.lock());
         let is_news = match result.as_ref().map_err(|error| refusal("an audit receipt", error)) {
             Ok(()) => refusals.remove(&uid).is_some(),
@@ -98,7 +98,7 @@ impl ReceiptStore {
         scene: Scene<'_>,
         extension: &Extension,
     ) -> kube::Result<()> {
-        let found = self.clusters.get(&ObjectRef::<ExtendedCluster>::new(cluster).within(namespace));
+        let found = self.clusters.get(&ObjectRef::<PublicationCluster>::new(cluster).within(namespace));
         let Some(found) = found else { return Ok(()) };
         let max = found.spec.history.receipts_max;
         let Some(max) = usize::try_from(max).ok().filter(|max| *max > 0) else { return Ok(()) };

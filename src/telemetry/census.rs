@@ -3,7 +3,7 @@
 
 use super::freshness::Freshness;
 use super::health::Readiness;
-use crate::api::{ConditionType, ExtendedPublication, ExtendedSet, Outcome, Phase, Reason, Word};
+use crate::api::{ClusterPublication, ConditionType, Outcome, Phase, PublicationSet, Reason, Word};
 use kube::runtime::reflector::Store;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeLabelSet};
@@ -22,9 +22,9 @@ pub(crate) const OTHER: &str = "Other";
 
 /// Counts the objects in the cache, once it has its first list.
 pub(crate) struct Census {
-    publications: Store<ExtendedPublication>,
+    publications: Store<ClusterPublication>,
     /// Each counts as one object.
-    sets: Store<ExtendedSet>,
+    sets: Store<PublicationSet>,
     ready: Arc<Readiness>,
 }
 
@@ -55,11 +55,11 @@ struct Counts {
 }
 
 impl Census {
-    pub(crate) fn new(publications: Store<ExtendedPublication>, ready: Arc<Readiness>) -> Self {
+    pub(crate) fn new(publications: Store<ClusterPublication>, ready: Arc<Readiness>) -> Self {
         Self { publications, sets: kube::runtime::reflector::store().0, ready }
     }
 
-    pub(crate) fn with_sets(self, sets: Store<ExtendedSet>) -> Self {
+    pub(crate) fn with_sets(self, sets: Store<PublicationSet>) -> Self {
         Self { sets, ..self }
     }
 }
@@ -71,7 +71,7 @@ impl fmt::Debug for Census {
 }
 
 impl Counts {
-    fn of<'a>(objects: impl Iterator<Item = &'a ExtendedPublication>) -> Self {
+    fn of<'a>(objects: impl Iterator<Item = &'a ClusterPublication>) -> Self {
         let mut counts = Self::default();
         let words = Words::known();
         for object in objects {
@@ -80,7 +80,7 @@ impl Counts {
         counts
     }
 
-    fn add(&mut self, object: &ExtendedPublication, words: &Words) {
+    fn add(&mut self, object: &ClusterPublication, words: &Words) {
         let status = object.status.clone().unwrap_or_default();
         let labels = StateLabels {
             phase: known(&words.phases, status.phase.as_deref()),

@@ -5,11 +5,11 @@ use kube::runtime::watcher::Event;
 use serde_json::{Value, json};
 
 /// Of these objects, with a cache that is filled.
-pub(crate) fn census(objects: &[ExtendedPublication]) -> Census {
+pub(crate) fn census(objects: &[ClusterPublication]) -> Census {
     watched(objects).0
 }
 
-fn watched(objects: &[ExtendedPublication]) -> (Census, Writer<ExtendedPublication>) {
+fn watched(objects: &[ClusterPublication]) -> (Census, Writer<ClusterPublication>) {
     let (store, mut writer) = reflector::store();
     for object in objects {
         writer.apply_watcher_event(&Event::Apply(object.clone()));
@@ -18,7 +18,7 @@ fn watched(objects: &[ExtendedPublication]) -> (Census, Writer<ExtendedPublicati
 }
 
 /// An object with this status, created so many seconds after 1970.
-pub(crate) fn object(name: &str, created: i64, status: &Value) -> ExtendedPublication {
+pub(crate) fn object(name: &str, created: i64, status: &Value) -> ClusterPublication {
     let created = k8s_openapi::jiff::Timestamp::from_second(created).unwrap().to_string();
     let object = json!({
         "apiVersion": "clickhouse.dpone.dev/v1alpha1", "kind": "ClusterPublication",
@@ -141,7 +141,7 @@ fn labels_stay_bounded_whatever_a_status_says() {
         let status = json!({"phase": word, "classification": word, "conditions": conditions});
         object(&format!("o{n}"), n, &status)
     };
-    let objects: Vec<ExtendedPublication> = (1..=50).map(newer).collect();
+    let objects: Vec<ClusterPublication> = (1..=50).map(newer).collect();
     let wanted = [
         state("Other", "None", "Other", 50),
         format!("{OLDEST_WAITING}{{cause=\"Other\"}} 1"),

@@ -1,6 +1,6 @@
 //! When each table last got new data, according to the cached publications. These are the only series with a table's name.
 
-use crate::api::{ExtendedPublication, Outcome};
+use crate::api::{ClusterPublication, Outcome};
 use prometheus_client::encoding::EncodeLabelSet;
 use std::collections::BTreeMap;
 
@@ -19,10 +19,10 @@ pub(super) struct Freshness(BTreeMap<TableLabels, i64>);
 
 impl Freshness {
     /// A rollback brings no new data. Nor does a repeat of an operation, which has the time of the first dispatch.
-    pub(super) fn add(&mut self, object: &ExtendedPublication) {
+    pub(super) fn add(&mut self, object: &ClusterPublication) {
         let succeeded = object.status.as_ref().filter(|status| status.outcome == Some(Outcome::Succeeded));
         let dispatched = succeeded.and_then(|status| status.dispatch_time.as_ref());
-        let (Some(at), None) = (dispatched, &object.additions().restore) else { return };
+        let (Some(at), None) = (dispatched, &object.spec.restore) else { return };
         let cluster = object.cluster_ref();
         let labels = TableLabels {
             publication_cluster: format!("{}/{}", cluster.namespace.unwrap_or_default(), cluster.name),

@@ -1,7 +1,7 @@
 //! What is exported, what docs/reference/metrics.md lists, and what the alerts and the dashboard of the chart ask for.
 
 use super::*;
-use crate::api::ExtendedPublication;
+use crate::api::ClusterPublication;
 use crate::telemetry::census::tests::{census, object, sample};
 use publication_protocol::strategy::exchange::classify::Classification;
 use serde_json::{Value, json};
@@ -28,7 +28,7 @@ fn read(path: &str) -> String {
 }
 
 /// Objects with every word that a status may say.
-fn every_object() -> Vec<ExtendedPublication> {
+fn every_object() -> Vec<ClusterPublication> {
     let at = "1970-01-01T00:10:00Z";
     let condition = |kind: &str, reason: &str| json!({"type": kind, "status": "True", "reason": reason, "message": "", "lastTransitionTime": at});
     let mut statuses: Vec<Value> = vec![json!({"phase": "Unheard", "classification": "Unheard"})];

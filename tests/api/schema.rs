@@ -108,11 +108,11 @@ fn the_types_keep_every_field_of_every_good_object() {
     for fixture in fixtures("good") {
         let object: Value = serde_yaml::from_str(&fixture.text).expect("yaml");
         let again = match object["kind"].as_str() {
-            Some("PublicationCluster") => round_trip::<api::ExtendedCluster>(&object),
+            Some("PublicationCluster") => round_trip::<api::PublicationCluster>(&object),
             Some("ClusterPublication") => round_trip::<ClusterPublication>(&object),
             Some("PublicationApproval") => round_trip::<api::PublicationApproval>(&object),
-            Some("PublicationSet") => round_trip::<api::ExtendedSet>(&object),
-            Some("PublicationVerdict") => round_trip::<api::ExtendedVerdict>(&object),
+            Some("PublicationSet") => round_trip::<api::PublicationSet>(&object),
+            Some("PublicationVerdict") => round_trip::<api::PublicationVerdict>(&object),
             Some("TablePlacement") => round_trip::<api::TablePlacement>(&object),
             // Its type is private, so only the API server judges it.
             Some("TableRebuild") => continue,
@@ -144,7 +144,7 @@ fn defaults_of_a_minimal_cluster() {
 
 #[test]
 fn row_bounds() {
-    let rows = |exact, min, max| RowExpectation { exact, min, max }.bounds();
+    let rows = |exact, min, max| RowExpectation { exact, min, max, ..RowExpectation::default() }.bounds();
     assert_eq!(rows(Some(0), None, None), Some((0, Some(0))));
     assert_eq!(rows(None, Some(1), Some(2)), Some((1, Some(2))));
     assert_eq!(rows(None, Some(1), None), Some((1, None)));
@@ -167,7 +167,11 @@ fn row_bounds() {
 fn access_is_by_pairs() {
     let labels = |team: &str| BTreeMap::from([("team".to_owned(), team.to_owned())]);
     let named = |name: &str| DatabasePattern { name: Some(name.to_owned()), prefix: None };
-    let same = AccessRule { namespaces: NamespacePolicy::default(), databases: vec![named("platform")] };
+    let same = AccessRule {
+        namespaces: NamespacePolicy::default(),
+        databases: vec![named("platform")],
+        ..AccessRule::default()
+    };
     assert!(same.admits("platform", "platform", &labels("x"), "platform"));
     assert!(!same.admits("platform", "shop", &labels("x"), "platform"));
     assert!(!same.admits("platform", "platform", &labels("x"), "platform2"));
@@ -176,7 +180,11 @@ fn access_is_by_pairs() {
     let selector = LabelSelector { match_labels: Some(labels("shop")), ..LabelSelector::default() };
     let policy = NamespacePolicy { from: NamespaceFrom::Selector, selector: Some(selector) };
     let prefix = DatabasePattern { name: None, prefix: Some("mart_".to_owned()) };
-    let shop = AccessRule { namespaces: policy.clone(), databases: vec![named("shop"), prefix] };
+    let shop = AccessRule {
+        namespaces: policy.clone(),
+        databases: vec![named("shop"), prefix],
+        ..AccessRule::default()
+    };
     assert!(shop.namespaces.needs_labels());
     assert!(shop.admits("platform", "shop", &labels("shop"), "shop"));
     assert!(shop.admits("platform", "shop", &labels("shop"), "mart_a"));
@@ -186,19 +194,23 @@ fn access_is_by_pairs() {
     assert!(!shop.admits("platform", "platform", &BTreeMap::new(), "shop"));
 
     let everyone = NamespacePolicy { selector: Some(LabelSelector::default()), ..policy.clone() };
-    assert!(AccessRule { namespaces: everyone, databases: vec![named("shop")] }.admits(
-        "p",
-        "any",
-        &BTreeMap::new(),
-        "shop"
-    ));
+    assert!(
+        AccessRule { namespaces: everyone, databases: vec![named("shop")], ..AccessRule::default() }.admits(
+            "p",
+            "any",
+            &BTreeMap::new(),
+            "shop"
+        )
+    );
     let nobody = NamespacePolicy { selector: None, ..policy };
-    assert!(!AccessRule { namespaces: nobody, databases: vec![named("shop")] }.admits(
-        "p",
-        "any",
-        &labels("shop"),
-        "shop"
-    ));
+    assert!(
+        !AccessRule { namespaces: nobody, databases: vec![named("shop")], ..AccessRule::default() }.admits(
+            "p",
+            "any",
+            &labels("shop"),
+            "shop"
+        )
+    );
     let ambiguous = DatabasePattern { name: Some("shop".to_owned()), prefix: Some("shop".to_owned()) };
     assert!(!ambiguous.matches("shop") && !DatabasePattern::default().matches("shop"));
     let empty = DatabasePattern { name: None, prefix: Some(String::new()) };

@@ -1,9 +1,9 @@
 //! The screens of `inspect` and `adjudicate`, from constructed evidence.
 #![allow(clippy::unwrap_used, clippy::panic)]
 
-use publication_operator::api::{Decision, LocalClusterRef, PublicationVerdictSpec};
+use publication_operator::api::{LocalClusterRef, PublicationVerdictSpec};
 use publication_operator::cli::adjudicate::{
-    Answer, Consent, binding_view, consent, consequence, question, shown,
+    Answer, Consent, Word, binding_view, consent, consequence, question, shown,
 };
 use publication_operator::cli::inspect::report::{self, Report};
 use publication_operator::cli::inspect::{Found, screen};
@@ -268,13 +268,13 @@ fn a_fenced_slot() {
     insta::assert_snapshot!(screen_of(afresh(record, members.to_vec(), rows)));
 }
 
-fn spec(decision: Decision, name: Option<&str>) -> PublicationVerdictSpec {
+fn spec(decision: Word, name: Option<&str>) -> PublicationVerdictSpec {
     PublicationVerdictSpec {
         cluster_ref: LocalClusterRef { name: "analytics".into() },
         database: Some("shop".into()),
         target: Some("orders".into()),
         operation_id: Some(operation(1).to_string()),
-        decision,
+        decision: decision.decision(),
         name: name.map(Into::into),
         inventory_digest: None,
         evidence_digest: operation(4).to_string(),
@@ -285,17 +285,17 @@ fn spec(decision: Decision, name: Option<&str>) -> PublicationVerdictSpec {
 #[test]
 fn questions() {
     let all: String = [
-        (Decision::Committed, None),
-        (Decision::NotApplied, None),
-        (Decision::NameCleared, Some(CANDIDATE)),
-        (Decision::Rebound, None),
-        (Decision::Rebaselined, None),
+        (Word::Committed, None),
+        (Word::NotApplied, None),
+        (Word::NameCleared, Some(CANDIDATE)),
+        (Word::Rebound, None),
+        (Word::Rebaselined, None),
     ]
     .map(|(decision, name)| question(&spec(decision, name), consequence(decision, Some("IN_PROGRESS"))))
     .concat();
     insta::assert_snapshot!(all);
     // H-3: what was only prepared is prepared again.
-    assert!(consequence(Decision::NotApplied, Some("PREPARED")).contains("will take the record again"));
+    assert!(consequence(Word::NotApplied, Some("PREPARED")).contains("will take the record again"));
 }
 
 /// A member more than the facade is bound to.
@@ -313,15 +313,15 @@ fn rebound_without_a_slot() {
             target: None,
             operation_id: None,
             inventory_digest: Some(operation(6).to_string()),
-            ..spec(Decision::Rebound, None)
+            ..spec(Word::Rebound, None)
         },
-        ..decided(Decision::Rebound)
+        ..decided(Word::Rebound)
     };
     insta::assert_snapshot!(shown(&answer));
     insta::assert_snapshot!("rebound_json", render(&answer, Format::Json, shown).unwrap());
 }
 
-fn decided(decision: Decision) -> Answer {
+fn decided(decision: Word) -> Answer {
     Answer {
         slot: Some(report_of(partial_terminal())),
         binding: None,
@@ -335,7 +335,7 @@ fn decided(decision: Decision) -> Answer {
 /// The evidence, the verdict and its name, in one document.
 #[test]
 fn a_decision_as_json_and_yaml() {
-    let answer = decided(Decision::Committed);
+    let answer = decided(Word::Committed);
     insta::assert_snapshot!("decided_json", render(&answer, Format::Json, shown).unwrap());
     insta::assert_snapshot!("decided_yaml", render(&answer, Format::Yaml, shown).unwrap());
     assert_eq!(shown(&answer), screen_of(partial_terminal()));

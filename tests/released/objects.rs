@@ -4,8 +4,8 @@ use super::{
     BACKFILLS, FEATURES, FIRST, IMPORTS, LEDGERS, REBUILDS, TAILS, UNIONS, assert_keeps, stored_by, text,
 };
 use publication_operator::api::{
-    ClusterPublication, Extended, ExtendedCluster, ExtendedPublication, ExtendedSet, PublicationApproval,
-    PublicationCluster, PublicationVerdict, TablePlacement,
+    ClusterPublication, PublicationApproval, PublicationCluster, PublicationSet, PublicationVerdict,
+    TablePlacement,
 };
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -21,28 +21,28 @@ fn the_types_keep_every_field() {
     round_trip::<ClusterPublication>(FIRST, "clusterpublications");
     round_trip::<PublicationCluster>(FIRST, "publicationclusters");
     round_trip::<PublicationVerdict>(FIRST, "publicationverdicts");
-    round_trip::<ExtendedPublication>(FEATURES, "clusterpublications");
-    round_trip::<ExtendedCluster>(FEATURES, "publicationclusters");
-    round_trip::<Extended<PublicationVerdict>>(FEATURES, "publicationverdicts");
-    round_trip::<ExtendedSet>(FEATURES, "publicationsets");
+    round_trip::<ClusterPublication>(FEATURES, "clusterpublications");
+    round_trip::<PublicationCluster>(FEATURES, "publicationclusters");
+    round_trip::<PublicationVerdict>(FEATURES, "publicationverdicts");
+    round_trip::<PublicationSet>(FEATURES, "publicationsets");
     round_trip::<PublicationApproval>(FEATURES, "publicationapprovals");
     round_trip::<TablePlacement>(FEATURES, "tableplacements");
-    round_trip::<ExtendedPublication>(REBUILDS, "clusterpublications");
-    round_trip::<ExtendedCluster>(REBUILDS, "publicationclusters");
-    round_trip::<ExtendedPublication>(BACKFILLS, "clusterpublications");
-    round_trip::<ExtendedCluster>(BACKFILLS, "publicationclusters");
-    round_trip::<ExtendedPublication>(LEDGERS, "clusterpublications");
-    round_trip::<ExtendedCluster>(LEDGERS, "publicationclusters");
-    round_trip::<ExtendedPublication>(TAILS, "clusterpublications");
-    round_trip::<ExtendedCluster>(TAILS, "publicationclusters");
-    round_trip::<ExtendedPublication>(UNIONS, "clusterpublications");
-    round_trip::<ExtendedCluster>(UNIONS, "publicationclusters");
-    round_trip::<Extended<PublicationVerdict>>(UNIONS, "publicationverdicts");
-    round_trip::<ExtendedSet>(UNIONS, "publicationsets");
+    round_trip::<ClusterPublication>(REBUILDS, "clusterpublications");
+    round_trip::<PublicationCluster>(REBUILDS, "publicationclusters");
+    round_trip::<ClusterPublication>(BACKFILLS, "clusterpublications");
+    round_trip::<PublicationCluster>(BACKFILLS, "publicationclusters");
+    round_trip::<ClusterPublication>(LEDGERS, "clusterpublications");
+    round_trip::<PublicationCluster>(LEDGERS, "publicationclusters");
+    round_trip::<ClusterPublication>(TAILS, "clusterpublications");
+    round_trip::<PublicationCluster>(TAILS, "publicationclusters");
+    round_trip::<ClusterPublication>(UNIONS, "clusterpublications");
+    round_trip::<PublicationCluster>(UNIONS, "publicationclusters");
+    round_trip::<PublicationVerdict>(UNIONS, "publicationverdicts");
+    round_trip::<PublicationSet>(UNIONS, "publicationsets");
     round_trip::<PublicationApproval>(UNIONS, "publicationapprovals");
     round_trip::<TablePlacement>(UNIONS, "tableplacements");
-    round_trip::<ExtendedPublication>(IMPORTS, "clusterpublications");
-    round_trip::<ExtendedCluster>(IMPORTS, "publicationclusters");
-    round_trip::<ExtendedSet>(IMPORTS, "publicationsets");
+    round_trip::<ClusterPublication>(IMPORTS, "clusterpublications");
+    round_trip::<PublicationCluster>(IMPORTS, "publicationclusters");
+    round_trip::<PublicationSet>(IMPORTS, "publicationsets");
     round_trip::<PublicationApproval>(IMPORTS, "publicationapprovals");
 }

@@ -1,7 +1,7 @@
 //! Rows of the control table.
 
 use super::{fixture, stored, text};
-use publication_operator::clickhouse::probe::Facade;
+use publication_operator::clickhouse::catalog::probe::Facade;
 use publication_protocol::facade::FacadeBinding;
 use publication_protocol::phase::Phase;
 use publication_protocol::receipt::account;

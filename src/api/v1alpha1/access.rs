@@ -8,6 +8,8 @@ use kube::core::{Selector, SelectorExt};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::{ApprovalPolicy, CheckUser, Retain, SqlRequests};
+
 /// Allows some namespaces to publish to some databases.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
@@ -18,6 +20,32 @@ pub struct AccessRule {
     /// Databases that those namespaces may publish to.
     #[schemars(length(min = 1, max = 64))]
     pub databases: Vec<DatabasePattern>,
+    /// Default `retain` of the publications that this entry allows. If several entries allow one, the longest applies.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retain: Option<Retain>,
+    /// The ClickHouse user that runs the `sql` checks of these publications. Without it they cannot have any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub check_user: Option<CheckUser>,
+    /// The ClickHouse user that copies and compares the rows of a TableRebuild, and so runs the authors' defaults. Without it, rebuilds are refused.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rebuild_user: Option<CheckUser>,
+    /// Makes writers wait during the switch of a rebuild, so that they get no error. It needs a `rebuildUser` in this entry, and ClickHouse 25.8.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hold_writers: Option<HoldWriters>,
+    /// The schema has the description of the type.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub approval: Option<ApprovalPolicy>,
+    /// Lets ClickHouse users request publications with an INSERT into a table that the operator creates. Whoever may insert into it may publish to the databases of this entry.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sql_requests: Option<SqlRequests>,
+}
+
+/// Where writers wait.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct HoldWriters {
+    /// The ClickHouse workload that the writers have in their settings. All of its queries wait, whichever tables they use.
+    #[schemars(length(min = 1, max = 63), pattern(r"^[A-Za-z][A-Za-z0-9_]*$"))]
+    pub workload: String,
 }
 
 /// Which namespaces an access rule admits.

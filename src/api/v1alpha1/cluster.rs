@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::access::AccessRule;
 use super::common::{OBJECT_NAME, SecretRef};
-use super::rules;
+use super::{CheckLimits, Discovery, Membership, Recovery, rules};
 
 /// How to reach one existing ClickHouse cluster and who may publish there.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, CustomResource, KubeSchema)]
@@ -45,6 +45,12 @@ use super::rules;
 #[x_kube(validation = Rule::new("!has(self.tls) || !has(self.members) || self.members.all(m, m.endpoint.startsWith('https://'))").message(
     "members: every endpoint must use https:// when spec.tls is set: change the endpoints, or remove spec.tls"
 ))]
+#[x_kube(validation = Rule::new("has(self.members) != has(self.discovery)").message(
+    "members, discovery: give exactly one of them (X-1): list each replica in members, or let the operator find them"
+))]
+#[x_kube(validation = Rule::new(
+    "!has(self.tls) || !has(self.discovery) || (self.discovery.endpoint.startsWith('https://') && self.discovery.memberUrl.startsWith('https://'))"
+).message("discovery: both URLs must use https:// when spec.tls is set: change them, or remove spec.tls"))]
 pub struct PublicationClusterSpec {
     /// Name of the cluster in `system.clusters`. Immutable.
     #[schemars(length(min = 1, max = 200))]
@@ -69,6 +75,9 @@ pub struct PublicationClusterSpec {
     /// Which namespaces may publish to which databases. If the list is empty, no namespace may publish.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
+    #[x_kube(validation = Rule::new(
+        "self.all(a, !has(a.sqlRequests) || self.exists_one(b, has(b.sqlRequests) && b.sqlRequests.table == a.sqlRequests.table))"
+    ).message("access: two entries have the same sqlRequests.table (W-1): give each entry its own table"))]
     pub access: Vec<AccessRule>,
     /// Risks that you accept, so that they do not block publications.
     #[serde(default, skip_serializing_if = "Accept::is_empty")]
@@ -92,6 +101,48 @@ pub struct PublicationClusterSpec {
     /// If true, the operator sends no new statements, not even for cleanup. Statements that were already sent still finish.
     #[serde(default)]
     pub suspend: bool,
+    /// Reads the replicas from `system.clusters`, instead of `members`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub discovery: Option<Discovery>,
+    /// The schema has the description of the type.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub membership: Option<Membership>,
+    /// How often the operator compares the published tables with their records. It reports differences in the `Drifted` condition and changes nothing. Off by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 604_800))]
+    pub drift_check_seconds: Option<i64>,
+    /// The schema has the description of the type.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recovery: Option<Recovery>,
+    /// Limits of the publications' checks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub checks: Option<CheckLimits>,
+    /// The schema has the description of the type.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stale_candidates: Option<StaleCandidates>,
+    /// The schema has the description of the type.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub target_writes: Option<TargetWrites>,
+}
+
+/// What happens if a table or partition was written to after its candidate was created, or after the rebuild that a rollback undoes.
+/// `Allow` (the default): those writes are dropped. `Refuse`: the publication fails with `SUPERSEDED`, unless it has `discardWrites`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum TargetWrites {
+    /// The writes go with the old table.
+    Allow,
+    /// The publication fails.
+    Refuse,
+}
+
+/// What happens to a whole-table candidate that was created before the live table. `Allow` (the default): it is published.
+/// `Refuse`: its publication fails with `SUPERSEDED`. A rollback is always allowed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum StaleCandidates {
+    /// The age of the tables does not matter.
+    Allow,
+    /// The publication fails.
+    Refuse,
 }
 
 /// One replica of the cluster.
@@ -170,6 +221,13 @@ pub struct Accept {
     )]
     #[x_kube(merge_strategy = ListMerge::Set)]
     pub untested_versions: Vec<String>,
+    /// Replace a plain MergeTree target in a shard of several replicas. Each replica's own rows are dropped with it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unreplicated_targets: bool,
+    /// Accepts shards with several replicas and no `internal_replication`. A Distributed table then writes each row to every
+    /// replica, so authors must load the local tables (P-7).
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub internal_replication_off: bool,
 }
 
 /// Kind of an object that depends on a table.
@@ -318,7 +376,7 @@ impl History {
 
 impl Accept {
     fn is_empty(&self) -> bool {
-        self.dependents.is_empty() && self.untested_versions.is_empty()
+        *self == Self::default()
     }
 }
 

@@ -1,7 +1,6 @@
 //! Version `v1alpha1` of all kinds.
 
 mod access;
-mod additions;
 mod approval;
 mod checks;
 mod cluster;
@@ -23,13 +22,8 @@ mod retention;
 mod rules;
 mod set;
 mod verdict;
-mod verdict_additions;
 
-pub use access::{AccessRule, DatabasePattern, NamespaceFrom, NamespacePolicy};
-pub use additions::{
-    AcceptAdditions, AccessAdditions, ClusterAdditions, HoldWriters, PublicationAdditions, RowAdditions,
-    StaleCandidates, TargetWrites,
-};
+pub use access::{AccessRule, DatabasePattern, HoldWriters, NamespaceFrom, NamespacePolicy};
 pub use approval::{
     PublicationApproval, PublicationApprovalSpec, PublicationApprovalStatus, PublicationKind, PublicationRef,
 };
@@ -38,7 +32,7 @@ pub use checks::{
 };
 pub use cluster::{
     Accept, Auth, CaRef, CaRefKind, ClusterError, Declare, DependentKind, History, Member, MemberStatus,
-    PublicationCluster, PublicationClusterSpec, PublicationClusterStatus, Tls,
+    PublicationCluster, PublicationClusterSpec, PublicationClusterStatus, StaleCandidates, TargetWrites, Tls,
 };
 pub use common::{ErrorStatus, LocalClusterRef, MESSAGE_BYTES_MAX, SecretRef};
 pub use distribution::DistributeBy;
@@ -71,8 +65,5 @@ pub use repair::{Recovery, RepairStatus};
 pub use requests::SqlRequests;
 pub(crate) use retention::RETAIN_SECONDS_MAX;
 pub use retention::{Restore, Retain, RetainedStatus};
-pub use set::{
-    PublicationSet, PublicationSetSpec, PublicationSetStatus, SetAdditions, SetTable, SetTableStatus,
-};
+pub use set::{PublicationSet, PublicationSetSpec, PublicationSetStatus, SetTable, SetTableStatus};
 pub use verdict::{Decision, PublicationVerdict, PublicationVerdictSpec, PublicationVerdictStatus};
-pub use verdict_additions::{AddedDecision, ExtendedVerdict, VerdictAdditions};

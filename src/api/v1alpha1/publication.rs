@@ -9,8 +9,11 @@ use serde::{Deserialize, Serialize};
 
 use super::common::OBJECT_NAME;
 use super::publication_status::ClusterPublicationStatus;
-use super::rules;
+use super::{
+    ApprovalPolicy, Check, DistributeBy, PartitionId, RebuildRef, Reference, Restore, Retain, rules,
+};
 
+// A new field must be left out while it is unset, because digests cover the spec as it serialises (`api/digests.rs`).
 /// One publication. Immutable: to try again, create another object.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, CustomResource, KubeSchema)]
 #[serde(rename_all = "camelCase")]
@@ -55,6 +58,15 @@ use super::rules;
 ).field_path(".candidate").message(
     "candidate: the suffix after '__pub_' must begin with a letter or a digit (A-8): use a date or a counter, for example"
 ))]
+#[x_kube(validation = Rule::new("!has(self.restore) || !has(self.retain) || self.retain.seconds > 0").field_path(".retain").message(
+    "retain: a rollback keeps the table that it replaces (R-6): give at least 1 second, or omit retain"
+))]
+#[x_kube(validation = Rule::new("has(self.partitions) == self.candidate.startsWith(self.target + '__part_')").field_path(".partitions").message(
+    "partitions: a list of partitions and a candidate named TARGET__part_SUFFIX require each other (T-1): give both, or neither"
+))]
+#[x_kube(validation = Rule::new("has(self.partitions) || !has(self.emptyPartitions)").field_path(".emptyPartitions").message(
+    "emptyPartitions: needs partitions (T-2): list each id in both"
+))]
 pub struct ClusterPublicationSpec {
     /// The PublicationCluster to publish on.
     pub cluster_ref: ClusterRef,
@@ -86,6 +98,46 @@ pub struct ClusterPublicationSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 2_592_000))]
     pub admission_deadline_seconds: Option<i64>,
+    /// Replaces only these partitions of the target, which must exist. `candidate` is then named `<target>__part_<suffix>`, has the target's structure, and has rows in no other partition.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(min = 1, max = 256))]
+    pub partitions: Vec<PartitionId>,
+    /// Those of `partitions` that may have no rows in the candidate. They are then emptied in the target.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 256))]
+    pub empty_partitions: Vec<PartitionId>,
+    /// Keeps the old table for a rollback. Defaults to `retain` of the PublicationCluster's access entry, or else the old table is dropped at once.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retain: Option<Retain>,
+    /// Makes this a rollback, which publishes a retained table. `candidate` must then be a name that no table has. The table that it replaces is retained, for a day unless `retain` applies.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restore: Option<Restore>,
+    /// Publishes although that drops what was written to the target, which `targetWrites: Refuse` of the PublicationCluster otherwise prevents.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub discard_writes: bool,
+    /// Before publishing, proves that every row of the candidate is on the shard that this table's sharding key selects.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub distribute_by: Option<DistributeBy>,
+    /// Tests that the candidate must pass before it replaces the target.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 32))]
+    #[x_kube(validation = Rule::new("self.all(a, self.exists_one(b, a.name == b.name))").message(
+        "checks: each name may be used only once: rename one of the checks"
+    ))]
+    pub checks: Vec<Check>,
+    /// Foreign keys from the target to other tables. They stay in force for later publications of both sides. Omit the field to keep the stored list, or give an empty list to remove it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 8))]
+    #[x_kube(validation = Rule::new("self.all(a, self.exists_one(b, a.name == b.name))").message(
+        "references: each name may be used only once: rename one of the references"
+    ))]
+    pub references: Option<Vec<Reference>>,
+    /// The schema has the description of the type.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub approval: Option<ApprovalPolicy>,
+    /// Set by the operator, on the publication that ends a TableRebuild. The publication waits until that rebuild's Keeper record lets it go, and `rows` does not apply.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) rebuild: Option<RebuildRef>,
 }
 
 /// A PublicationCluster.
@@ -123,6 +175,9 @@ pub struct RowExpectation {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub max: Option<i64>,
+    /// Publish although the candidate is empty on a shard where the target has data. Without it, the publication waits.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub allow_empty_shards: bool,
 }
 
 impl ClusterRef {

@@ -4,10 +4,9 @@
 #![allow(clippy::duplicated_attributes)]
 
 use super::{
-    ApprovalPolicy, ClusterPublicationStatus, ClusterRef, ErrorStatus, Outcome, PublicationAdditions, Retain,
-    RowExpectation, WaitedForStatus, rules,
+    ApprovalPolicy, Check, ClusterPublicationStatus, ClusterRef, DistributeBy, ErrorStatus, Outcome,
+    PartitionId, Reference, Restore, Retain, RowExpectation, WaitedForStatus, rules,
 };
-use crate::api::Extensible;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
@@ -63,36 +62,28 @@ pub struct PublicationSetSpec {
     pub admission_deadline_seconds: Option<i64>,
 }
 
-/// One table of a set. [`SetAdditions`] has its other fields, and the CRD takes the schema of both from the ClusterPublication.
+/// One table of a set. The CRD takes the schema of these fields from the ClusterPublication.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
+#[serde(rename_all = "camelCase")]
 pub struct SetTable {
-    /// Database of both tables.
     pub database: String,
-    /// Name of the table that readers query.
     pub target: String,
-    /// The table that replaces it.
     pub candidate: String,
-    /// Number of rows that the candidate must have.
     pub rows: RowExpectation,
-}
-
-/// Further fields of a PublicationSet's `spec`.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
-pub struct SetAdditions {
-    /// Further fields of each table, at the same index.
-    #[serde(default)]
-    pub tables: Vec<PublicationAdditions>,
-}
-
-impl Extensible for PublicationSet {
-    type Additions = SetAdditions;
-
-    fn no_additions() -> &'static SetAdditions {
-        static NONE: SetAdditions = SetAdditions { tables: Vec::new() };
-        &NONE
-    }
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub partitions: Vec<PartitionId>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub empty_partitions: Vec<PartitionId>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restore: Option<Restore>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub discard_writes: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub distribute_by: Option<DistributeBy>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub checks: Vec<Check>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub references: Option<Vec<Reference>>,
 }
 
 /// Progress and result of the set.

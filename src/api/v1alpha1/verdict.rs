@@ -1,5 +1,5 @@
 //! `PublicationVerdict`: a person's decision on a slot that cannot go on by itself (protocol J).
-#![allow(clippy::disallowed_fields, reason = "the derives read every field")]
+
 // Clippy compares the arguments of all printcolumn(...) lists with each other.
 #![allow(clippy::duplicated_attributes)]
 
@@ -108,6 +108,24 @@ pub enum Decision {
     Rebound,
     /// The tables are the same, only their textual digests differ (J-5).
     Rebaselined,
+    /// Repair an interrupted swap, so that every replica serves the new table.
+    Finish,
+    /// Repair an interrupted swap, so that every replica serves the old table.
+    Revert,
+    /// Give up the former holders of a placed table that do not respond (V-2).
+    PlacementFinalized,
+    /// Let a rollback start without the replicas that do not respond.
+    AllowUnreachable,
+}
+
+impl PublicationVerdict {
+    /// A new verdict, which the API server names.
+    pub(crate) fn unnamed(spec: PublicationVerdictSpec) -> Self {
+        let mut verdict = Self::new("", spec);
+        verdict.metadata.name = None;
+        verdict.metadata.generate_name = Some("verdict-".to_owned());
+        verdict
+    }
 }
 
 /// Whether the operator applied the verdict.

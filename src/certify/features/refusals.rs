@@ -41,7 +41,7 @@ pub(super) async fn check(trial: &Trial<'_>) -> Step {
 /// Only the last server gets the write, so the operator has to ask each.
 pub(super) async fn later_write(trial: &Trial<'_>) -> Step {
     let platform = trial.bench.objects.platform().await;
-    if platform.as_ref().is_some_and(|it| it.additions().target_writes != Some(TargetWrites::Refuse)) {
+    if platform.as_ref().is_some_and(|it| it.spec.target_writes != Some(TargetWrites::Refuse)) {
         return Err(Verdict::skipped("the PublicationCluster does not have targetWrites: Refuse"));
     }
     let spec = prepared(trial).await?;

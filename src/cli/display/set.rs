@@ -3,7 +3,7 @@
 use super::screen::{condition_rows, error_part, stuck_part};
 use super::view::{ConditionView, ErrorView, View};
 use super::watch::{Followed, Shown};
-use crate::api::{ClusterPublication, ExtendedPublication, ExtendedSet, Outcome};
+use crate::api::{ClusterPublication, Outcome, PublicationSet};
 use crate::presentation::audit::{AuditView, Audited};
 use crate::presentation::text::columns;
 use serde::Serialize;
@@ -28,11 +28,11 @@ pub(in crate::cli) struct SetView {
     whole: View,
 }
 
-impl Followed for ExtendedSet {
+impl Followed for PublicationSet {
     type Shown = SetView;
 
     fn shown(&self) -> SetView {
-        let table = |table: &ExtendedPublication| {
+        let table = |table: &ClusterPublication| {
             let audit = AuditView {
                 approval_digest: None,
                 approved_by: None,

@@ -1,6 +1,6 @@
 //! `doctor --print-fix`, the SQL that gives each server the user, databases and tables that it lacks. It runs nothing.
 
-use crate::api::ExtendedCluster;
+use crate::api::PublicationCluster;
 use crate::cli::failure::Failure;
 use crate::cli::grants;
 use crate::cli::inspect::{At, Cluster};
@@ -100,7 +100,7 @@ async fn of_cluster(Cluster { client, object: cluster, connection }: &Cluster) -
 }
 
 /// The user's grants on another server, which include those of optional features. A role may be missing on the new one.
-async fn grants_of(connection: &Connection, cluster: &ExtendedCluster, user: String) -> Vec<String> {
+async fn grants_of(connection: &Connection, cluster: &PublicationCluster, user: String) -> Vec<String> {
     for endpoint in connection.endpoints() {
         let shown = (Surveyor { connection, endpoint }).grants(&user).await.unwrap_or_default();
         if !shown.is_empty() && shown.iter().all(|grant| grant.contains(" ON ")) {

@@ -2,7 +2,7 @@
 
 use super::judge::{Seen, named, plain, unreadable};
 use super::{databases, definitions, evidence, requests, selftest, settings, tables, workload};
-use crate::api::{ExtendedCluster, PublicationCluster};
+use crate::api::PublicationCluster;
 use crate::cli::inspect::At;
 use crate::clickhouse::catalog::checkup::checkup;
 use crate::clickhouse::catalog::probe::probe;
@@ -35,10 +35,10 @@ pub(super) async fn gather(at: &At, self_test: bool) -> Seen {
             return seen;
         }
     };
-    let api: Api<ExtendedCluster> = Api::namespaced(client.clone(), &namespace);
+    let api: Api<PublicationCluster> = Api::namespaced(client.clone(), &namespace);
     match api.get_opt(at.name()).await {
         Ok(Some(object)) => {
-            seen.object = Some(object.clone().into_released());
+            seen.object = Some(object.clone());
             seen.notes.extend(settings::internal_replication(&object));
             match connect_as_caller(&client, &object).await {
                 Ok(connection) => {

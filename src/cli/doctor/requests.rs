@@ -1,7 +1,7 @@
 //! W-1: for each `sqlRequests` entry, its namespace, its table on every replica and the operator's grants on it.
 
 use super::judge::{Seen, named, plain};
-use crate::api::{AccessRule, ExtendedCluster, REQUESTS_BLOCKED};
+use crate::api::{AccessRule, PublicationCluster, REQUESTS_BLOCKED};
 use crate::cli::request_grants::{OPERATOR, entries};
 use crate::clickhouse::Connection;
 use crate::clickhouse::catalog::checkup::keeper_paths;
@@ -34,7 +34,7 @@ struct Replica<'a> {
 pub(super) async fn checks(
     client: &Client,
     connection: &Connection,
-    object: &ExtendedCluster,
+    object: &PublicationCluster,
     seen: &Seen,
 ) -> Vec<Note> {
     if entries(object).next().is_none() {
@@ -122,7 +122,7 @@ fn on_replicas(table: &TableName, replicas: &[Replica<'_>]) -> Vec<Note> {
 
 async fn namespace(
     client: &Client,
-    object: &ExtendedCluster,
+    object: &PublicationCluster,
     entry: &AccessRule,
     table: &str,
     name: &str,
@@ -151,7 +151,7 @@ async fn namespace(
 }
 
 /// Only the operator knows which namespaces it watches, and whether a request table is another PublicationCluster's.
-fn reported(object: &ExtendedCluster) -> Option<Note> {
+fn reported(object: &PublicationCluster) -> Option<Note> {
     let conditions = &object.status.as_ref()?.conditions;
     let trouble = &conditions.iter().find(|condition| condition.type_ == REQUESTS_BLOCKED)?.message;
     let remedy = "Do what the message says. If you have just done so, run doctor again in a moment.";

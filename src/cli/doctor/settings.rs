@@ -2,7 +2,7 @@
 //! cluster's installer.
 
 use super::judge::{Seen, named, plain};
-use crate::api::ExtendedCluster;
+use crate::api::PublicationCluster;
 use crate::cli::installer::Installer;
 use crate::clickhouse::Connection;
 use crate::clickhouse::catalog::checkup::server_settings;
@@ -17,10 +17,10 @@ use publication_protocol::types::server_error::BAD_ARGUMENTS;
 const CHECK: &str = "server settings";
 
 /// P-7: the topology check passes without having looked at this setting.
-pub(super) fn internal_replication(object: &ExtendedCluster) -> Option<Note> {
+pub(super) fn internal_replication(object: &PublicationCluster) -> Option<Note> {
     let message = "accept.internalReplicationOff is set, so internal_replication is not checked";
     let remedy = "Load candidates into the local tables. Without internal_replication, a Distributed table writes each row to every replica.";
-    let accepted = object.additions().accept.internal_replication_off;
+    let accepted = object.spec.accept.internal_replication_off;
     accepted.then(|| plain(Level::Warn, CHECK, Rule::P7.id(), message.to_owned(), Some(remedy)))
 }
 

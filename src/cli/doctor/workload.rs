@@ -1,7 +1,7 @@
 //! Y-17: for each `holdWriters` entry, whether a rebuild could close its workload, and whether that is open now.
 
 use super::judge::{named, plain};
-use crate::api::ExtendedCluster;
+use crate::api::PublicationCluster;
 use crate::clickhouse::Connection;
 use crate::clickhouse::workload::schedulers;
 use crate::cluster_access::credentials::{Asker, connect_rebuild_user};
@@ -14,9 +14,13 @@ const CHECK: &str = "waiting writers";
 const OPEN_IT: &str = "A rebuild opens it after its switch. If no operator runs, use `rebuild DATABASE.TABLE --lift`. If no rebuild is switching, give it its own max_queries_per_second and max_burst_queries again.";
 
 /// Reads nothing for a cluster without `holdWriters`.
-pub(super) async fn checks(client: &Client, connection: &Connection, object: &ExtendedCluster) -> Vec<Note> {
+pub(super) async fn checks(
+    client: &Client,
+    connection: &Connection,
+    object: &PublicationCluster,
+) -> Vec<Note> {
     let mut notes = Vec::new();
-    for (at, entry) in object.additions().access.iter().enumerate() {
+    for (at, entry) in object.spec.access.iter().enumerate() {
         let Some(held) = &entry.hold_writers else { continue };
         let Some(login) = &entry.rebuild_user else {
             let message =

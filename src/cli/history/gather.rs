@@ -2,7 +2,7 @@
 
 use super::Which;
 use super::report::{History, Source};
-use crate::api::{ClusterRef, ExtendedPublication};
+use crate::api::{ClusterPublication, ClusterRef};
 use crate::cli::clusters;
 use crate::cli::failure::Stop;
 use crate::cli::inspect::{At, Cluster, Found, find};
@@ -41,7 +41,7 @@ pub(super) async fn history(which: &Which) -> Result<History, Stop> {
             )));
         }
     };
-    let is_swapping = |it: &&ExtendedPublication| {
+    let is_swapping = |it: &&ClusterPublication| {
         it.holds_slot()
             && !it.is_finished()
             && it.status.as_ref().is_some_and(|status| status.dispatch_time.is_some())
@@ -57,7 +57,7 @@ pub(super) async fn history(which: &Which) -> Result<History, Stop> {
     History::of_status(table, &objects, &kube_now()).map_err(Stop::Refused)
 }
 
-async fn of_record(which: &Which, table: Table, objects: &[ExtendedPublication]) -> Result<History, Stop> {
+async fn of_record(which: &Which, table: Table, objects: &[ClusterPublication]) -> Result<History, Stop> {
     let ClusterRef { name, namespace } = table.cluster_ref();
     let cluster = Cluster::open(&At { cluster: name, namespace, access: which.access.clone() }).await?;
     let (Found::Slot(seen), extension) = find(&cluster, &table.database, &table.target).await? else {

@@ -1,6 +1,6 @@
 //! What `history` prints, and which table `rollback` restores. Pure.
 
-use crate::api::{ClusterPublicationStatus, ExtendedPublication, Phase, RetainedStatus};
+use crate::api::{ClusterPublication, ClusterPublicationStatus, Phase, RetainedStatus};
 use crate::cli::named;
 use crate::cli::printed::shell_word;
 use crate::cli::target::{Table, published, rows, uuid};
@@ -82,7 +82,7 @@ pub(super) struct History {
 /// The object that has published another table than `status` shows, if that is the live one.
 pub(super) fn replaced_since(
     status: &ClusterPublicationStatus,
-    objects: &[ExtendedPublication],
+    objects: &[ClusterPublication],
 ) -> Option<String> {
     let (object, last) = published(objects).pop()?;
     let is_same =
@@ -93,7 +93,7 @@ pub(super) fn replaced_since(
 /// An object that has replaced partitions of the table after `status`. That leaves the table's UUID as it was.
 pub(super) fn partitions_replaced_since(
     status: &ClusterPublicationStatus,
-    objects: &[ExtendedPublication],
+    objects: &[ClusterPublication],
 ) -> Option<String> {
     let later = published(objects).into_iter().skip_while(|(_, its)| its.operation_id != status.operation_id);
     let mut partial =
@@ -104,7 +104,7 @@ pub(super) fn partitions_replaced_since(
 impl History {
     pub(super) fn of_status(
         table: Table,
-        objects: &[ExtendedPublication],
+        objects: &[ClusterPublication],
         now: &Time,
     ) -> Result<Self, String> {
         match published(objects).last() {
@@ -130,14 +130,14 @@ impl History {
         source: Source,
         last: Option<String>,
         retained: &[RetainedStatus],
-        objects: &[ExtendedPublication],
+        objects: &[ClusterPublication],
         now: &Time,
     ) -> Self {
         let published = published(objects);
         let is_rebuild = |operation: Option<&String>| {
             published
                 .iter()
-                .any(|(it, its)| it.additions().rebuild.is_some() && its.operation_id.as_ref() == operation)
+                .any(|(it, its)| it.spec.rebuild.is_some() && its.operation_id.as_ref() == operation)
         };
         let generation = |state, table: &str, is: &dyn Fn(&ClusterPublicationStatus) -> bool| {
             let until_then = published.iter().rposition(|(_, status)| is(status)).map(|at| &published[..=at]);
@@ -147,7 +147,7 @@ impl History {
                 table: table.to_owned(),
                 published_by: found.map(|(object, _)| named::shown(object)),
                 published_at: found.and_then(|(_, status)| status.dispatch_time.clone()),
-                rollback: found.is_some_and(|(object, _)| object.additions().restore.is_some()),
+                rollback: found.is_some_and(|(object, _)| object.spec.restore.is_some()),
                 by_rebuild: is_rebuild(last.as_ref()),
                 rows: until_then.and_then(rows),
                 replaced_by: None,
@@ -291,12 +291,12 @@ mod tests {
     use serde_json::{Value, json};
 
     /// Publication `n` lists the tables that these publications replaced, with their last hour.
-    fn object(n: u32, retained: &[(u32, u32)]) -> ExtendedPublication {
+    fn object(n: u32, retained: &[(u32, u32)]) -> ClusterPublication {
         let kept = |(by, hour): &(u32, u32)| json!({"operationId": id(*by), "table": format!("t__retired_{by}"), "uuid": format!("uuid-{}", by - 1), "until": at(*hour)});
         fixture::object(n, &Value::Null, &json!({"retained": retained.iter().map(kept).collect::<Value>()}))
     }
 
-    fn history(objects: &[ExtendedPublication]) -> History {
+    fn history(objects: &[ClusterPublication]) -> History {
         let table = Table { cluster: "p/c".into(), database: "db".into(), target: "t".into() };
         History::of_status(table, objects, &Time(at(12).parse().unwrap())).unwrap()
     }

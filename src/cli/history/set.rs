@@ -2,7 +2,7 @@
 
 use super::report::History;
 use super::rollback::{Args, restore, rollback_of};
-use crate::api::{ExtendedPublication, ExtendedSet, Outcome, Phase, Retain};
+use crate::api::{ClusterPublication, Outcome, Phase, PublicationSet, Retain};
 use crate::cli::failure::Stop;
 use crate::cli::named;
 use crate::cli::output::note;
@@ -20,7 +20,7 @@ pub(super) async fn rollback(args: &Args, name: &str) -> Result<u8, Stop> {
         return Err(Stop::Refused("--to, --evolve and --live are for one table, not for a set".to_owned()));
     }
     let (client, namespace) = which.access.connect(which.namespace.as_ref()).await?;
-    let found = Api::<ExtendedSet>::namespaced(client.clone(), &namespace).get_opt(name).await?;
+    let found = Api::<PublicationSet>::namespaced(client.clone(), &namespace).get_opt(name).await?;
     let missing = || format!("there is no PublicationSet {namespace}/{name}. Use -n to choose the namespace");
     let set = found.ok_or_else(|| Stop::Refused(missing()))?;
     let cluster = qualified(&set.spec.cluster_ref, &namespace);
@@ -37,7 +37,7 @@ pub(super) async fn rollback(args: &Args, name: &str) -> Result<u8, Stop> {
     options.name = Some(format!("{}-back-{}", prefix.trim_end_matches(['-', '.']), run.digest().short()));
     let cluster_ref = Some(set.spec.cluster_ref.clone());
     let spec = Spec { cluster_ref, retain: args.retain.map(Retain::of), ..Spec::default() };
-    let submission = Submission::<ExtendedSet>::new(&options, spec, &["rollback", name]).await?;
+    let submission = Submission::<PublicationSet>::new(&options, spec, &["rollback", name]).await?;
     if let Some(earlier) = submission.earlier().await? {
         return submission.follow(&earlier).await;
     }
@@ -47,11 +47,11 @@ pub(super) async fn rollback(args: &Args, name: &str) -> Result<u8, Stop> {
 }
 
 /// The `tables` of the rollback. `objects` are the publications of the namespace.
-fn restoring(set: &ExtendedSet, objects: &[ExtendedPublication]) -> Result<Vec<Spec>, String> {
+fn restoring(set: &PublicationSet, objects: &[ClusterPublication]) -> Result<Vec<Spec>, String> {
     if set.status.as_ref().and_then(|status| status.outcome) != Some(Outcome::Succeeded) {
         return Err(format!("set/{} has not succeeded, so there is nothing to roll back", set.name_any()));
     }
-    let one = |object: &ExtendedPublication| {
+    let one = |object: &ClusterPublication| {
         let (table, status) = (Table::of(object), object.status.clone().unwrap_or_default());
         let name = table.name();
         let own: Vec<_> = objects.iter().filter(|other| Table::of(other) == table).cloned().collect();
@@ -94,11 +94,11 @@ mod tests {
         })
     }
 
-    fn ended(rows: &[Value; 2]) -> ExtendedSet {
+    fn ended(rows: &[Value; 2]) -> PublicationSet {
         set(&json!({}), &json!({"outcome": "Succeeded", "tables": rows}))
     }
 
-    fn views(sets: &[&ExtendedSet]) -> Vec<ExtendedPublication> {
+    fn views(sets: &[&PublicationSet]) -> Vec<ClusterPublication> {
         sets.iter().flat_map(|set| set.tables()).collect()
     }
 

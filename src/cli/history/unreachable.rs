@@ -1,8 +1,7 @@
 //! `rollback --allow-unreachable`: gives the verdict that the rollback's status asks for, and follows it as far as it can go.
 
 use crate::api::{
-    AddedDecision, ClusterPublication, Decision, ExtendedVerdict, LocalClusterRef, Outcome, Phase,
-    PublicationVerdictSpec,
+    ClusterPublication, Decision, LocalClusterRef, Outcome, Phase, PublicationVerdict, PublicationVerdictSpec,
 };
 use crate::cli::exit::BLOCKED;
 use crate::cli::failure::Stop;
@@ -109,14 +108,14 @@ impl<'a> Verdicts<'a> {
             database: Some(self.table.database.clone()),
             target: Some(self.table.target.clone()),
             operation_id: Some(operation.to_owned()),
-            decision: Decision::STAND_IN,
+            decision: Decision::AllowUnreachable,
             name: None,
             inventory_digest: None,
             evidence_digest: evidence.to_owned(),
             reason: "rollback --allow-unreachable".to_owned(),
         };
-        let api: Api<ExtendedVerdict> = Api::namespaced(self.submission.client().clone(), namespace);
-        let verdict = ExtendedVerdict::deciding(spec, AddedDecision::AllowUnreachable);
+        let api: Api<PublicationVerdict> = Api::namespaced(self.submission.client().clone(), namespace);
+        let verdict = PublicationVerdict::unnamed(spec);
         let created = api.create(&PostParams { dry_run, ..PostParams::default() }, &verdict).await?;
         Ok(format!("{namespace}/{}", created.name_any()))
     }

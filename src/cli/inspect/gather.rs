@@ -2,7 +2,7 @@
 //! write.
 
 use super::At;
-use crate::api::ExtendedCluster;
+use crate::api::PublicationCluster;
 use crate::cli::failure::Failure;
 use crate::clickhouse::{Authority, Connection, DistributedDdl, MemberCatalog, MemberProcesses, records};
 use crate::cluster_access::credentials::{connect_as_caller, deadlines};
@@ -29,7 +29,7 @@ const LOOKS_MAX: usize = 3;
 /// A PublicationCluster and a connection to its members.
 pub(in crate::cli) struct Cluster {
     pub(in crate::cli) client: Client,
-    pub(in crate::cli) object: ExtendedCluster,
+    pub(in crate::cli) object: PublicationCluster,
     pub(in crate::cli) connection: Arc<Connection>,
 }
 
@@ -44,7 +44,7 @@ impl Cluster {
         namespace: &str,
         name: &str,
     ) -> Result<Self, Failure> {
-        let api: Api<ExtendedCluster> = Api::namespaced(client.clone(), namespace);
+        let api: Api<PublicationCluster> = Api::namespaced(client.clone(), namespace);
         let object = api.get_opt(name).await?.ok_or_else(|| told(&no_cluster(namespace, name)))?;
         let connection = Arc::new(connect_as_caller(&client, &object).await.map_err(|f| told(&f))?);
         Ok(Self { client, object, connection })

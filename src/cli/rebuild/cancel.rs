@@ -2,7 +2,7 @@
 
 use super::follow::POLL_MS;
 use super::subject::Subject;
-use crate::api::{ExtendedPublication, TableRebuild};
+use crate::api::{ClusterPublication, TableRebuild};
 use crate::cli::exit::NOT_FINISHED;
 use crate::cli::failure::Stop;
 use crate::cli::output::note;
@@ -90,7 +90,7 @@ pub(super) async fn cancel(subject: &Subject<'_>, object: &TableRebuild) -> Resu
 /// False if the publication has switched the tables.
 async fn drop_candidate(subject: &Subject<'_>, object: &TableRebuild) -> Result<bool, Stop> {
     let doubt = |why: &str| Stop::Unknown(why.to_owned());
-    let api = subject.kube.api::<ExtendedPublication>();
+    let api = subject.kube.api::<ClusterPublication>();
     let (name, mut wait) = (publication(object).name_any(), Wait::every_ms(POLL_MS));
     let failed = loop {
         match api.get_opt(&name).await? {

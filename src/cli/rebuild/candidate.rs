@@ -153,7 +153,7 @@ fn replaced_table<'a>(subject: &'a Subject<'_>) -> Result<&'a str, Stop> {
     let all = published(&subject.publications);
     let found = all.last().and_then(|(_, last)| {
         let (_, rebuild) =
-            all.iter().rfind(|(it, its)| it.additions().rebuild.is_some() && uuid(its) == uuid(last))?;
+            all.iter().rfind(|(it, its)| it.spec.rebuild.is_some() && uuid(its) == uuid(last))?;
         last.retained.iter().find(|kept| Some(&kept.operation_id) == rebuild.operation_id.as_ref())
     });
     let mut statuses = subject.rebuilds.iter().flat_map(|it| &it.status).filter(|it| !it.copies.is_empty());

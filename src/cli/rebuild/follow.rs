@@ -260,7 +260,7 @@ async fn watch(subject: &Subject<'_>, object: &mut TableRebuild) -> Result<(), S
 
 /// The status, unless it is the default of the CRD.
 fn seen(object: &TableRebuild) -> Option<&TableRebuildStatus> {
-    object.status.as_ref().filter(|it| json!(it) != crate::api::unseen_status())
+    object.status.as_ref().filter(crate::api::is_written)
 }
 
 /// The status, if it describes the present spec or is final.

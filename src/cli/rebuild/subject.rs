@@ -1,7 +1,7 @@
 //! Finds the table that the command line means, with its rebuilds and publications.
 
 use super::Args;
-use crate::api::{ExtendedPublication, TableRebuild};
+use crate::api::{ClusterPublication, TableRebuild};
 use crate::cli::failure::Stop;
 use crate::cli::printed::shell_word;
 use crate::cli::publish::Place;
@@ -25,7 +25,7 @@ pub(super) struct Subject<'a> {
     pub latest: Option<TableRebuild>,
     /// All rebuilds of the namespace.
     pub rebuilds: Vec<TableRebuild>,
-    pub publications: Vec<ExtendedPublication>,
+    pub publications: Vec<ClusterPublication>,
 }
 
 impl<'a> Subject<'a> {

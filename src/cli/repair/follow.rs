@@ -4,7 +4,7 @@ use super::Args;
 use super::report::End;
 use super::subject::Subject;
 use crate::api::{
-    ClusterPublication, ConditionType, ExtendedCluster, ExtendedVerdict, Outcome, repair_blocked,
+    ClusterPublication, ConditionType, Outcome, PublicationCluster, PublicationVerdict, repair_blocked,
 };
 use crate::cli::failure::Failure;
 use crate::cli::output::note;
@@ -109,8 +109,8 @@ impl Following<'_> {
     /// None when the verdict is applied.
     async fn unapplied(&self) -> Result<Option<Seen>, Failure> {
         let cluster = &self.subject.cluster;
-        let api: Api<ExtendedVerdict> = Api::namespaced(cluster.client.clone(), &cluster.namespace());
-        let conditions = api.get(self.verdict).await?.into_released().status.unwrap_or_default().conditions;
+        let api: Api<PublicationVerdict> = Api::namespaced(cluster.client.clone(), &cluster.namespace());
+        let conditions = api.get(self.verdict).await?.status.unwrap_or_default().conditions;
         let said = |condition: &Condition| format!("{}: {}", condition.reason, condition.message);
         Ok(match (find(&conditions, ConditionType::Refused), find(&conditions, ConditionType::Applied)) {
             (Some(refused), _) => Some(Seen::Ended(End::Refused(said(refused)))),
@@ -136,7 +136,7 @@ impl Following<'_> {
     /// The operation's publication, or its table of a set, if that exists and we may read it.
     async fn publication(&self) -> Option<ClusterPublication> {
         let found = owner::find(&self.subject.cluster.client, &self.before.record.payload.owner).await;
-        Some(found.ok()??.into_released())
+        Some(found.ok()??)
     }
 
     /// The object was Blocked before the verdict too, so only a status of a later record counts.
@@ -151,7 +151,7 @@ impl Following<'_> {
     /// What the PublicationCluster says of the target, unless it said the same before the verdict.
     async fn blocked_without_object(&self) -> Result<Option<String>, Failure> {
         let Subject { cluster, slot, .. } = self.subject;
-        let api: Api<ExtendedCluster> = Api::namespaced(cluster.client.clone(), &cluster.namespace());
+        let api: Api<PublicationCluster> = Api::namespaced(cluster.client.clone(), &cluster.namespace());
         let now = api.get(&cluster.object.name_any()).await?;
         let kind = repair_blocked(&slot.database, &slot.target);
         let [before, now] = [&cluster.object, &now]

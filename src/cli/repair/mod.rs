@@ -13,9 +13,7 @@ use super::failure::Failure;
 use super::inspect::{self, Found};
 use super::output::{Format, for_people, note, put, tell};
 use super::{confirm, submit};
-use crate::api::{
-    AddedDecision, ClusterRef, Decision, ExtendedVerdict, LocalClusterRef, PublicationVerdictSpec,
-};
+use crate::api::{ClusterRef, Decision, LocalClusterRef, PublicationVerdict, PublicationVerdictSpec};
 use crate::presentation::text::screen;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{ArgGroup, Args as ClapArgs};
@@ -151,16 +149,14 @@ async fn order(args: &Args, subject: &Subject, seen: &Afresh, answer: &mut Answe
         database: Some(subject.slot.database.clone()),
         target: Some(subject.slot.target.clone()),
         operation_id: Some(seen.slot.record.operation.to_string()),
-        decision: Decision::STAND_IN,
+        decision: if args.finish { Decision::Finish } else { Decision::Revert },
         name: None,
         inventory_digest: None,
         evidence_digest: evidence,
         reason: args.reason.clone(),
     };
-    let decision = if args.finish { AddedDecision::Finish } else { AddedDecision::Revert };
     let namespace = subject.cluster.namespace();
-    let name =
-        create(&subject.cluster.client, &namespace, &ExtendedVerdict::deciding(spec, decision)).await?;
+    let name = create(&subject.cluster.client, &namespace, &PublicationVerdict::unnamed(spec)).await?;
     note(&format!(
         "Created PublicationVerdict {namespace}/{name}. The repair continues if you stop watching."
     ));

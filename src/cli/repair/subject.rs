@@ -1,7 +1,7 @@
 //! Which target is repaired: that of a ClusterPublication, a table of a set, or one that is named directly.
 
 use super::Args;
-use crate::api::{ClusterPublication, ExtendedPublication, ExtendedSet};
+use crate::api::{ClusterPublication, PublicationSet};
 use crate::cli::access::stated;
 use crate::cli::clusters;
 use crate::cli::failure::Failure;
@@ -105,11 +105,11 @@ async fn publication(
 }
 
 /// S-4: a verdict names one record. A revert of any table reverts the set, and a finish is for the one that is blocked.
-fn table_to_repair(set: &ExtendedSet) -> Option<ClusterPublication> {
+fn table_to_repair(set: &PublicationSet) -> Option<ClusterPublication> {
     let open = set.tables().into_iter().filter(|table| table.holds_slot() && !table.is_finished());
     let blocked =
         |table: &ClusterPublication| table.status.as_ref().is_some_and(|status| status.outcome.is_some());
-    open.map(ExtendedPublication::into_released).min_by_key(|table| !blocked(table))
+    open.min_by_key(|table| !blocked(table))
 }
 
 fn refusal(message: String) -> Finding {

@@ -5,7 +5,7 @@ pub(crate) mod reconcile;
 
 use super::running::{CONCURRENCY, Stop, run_controller};
 use super::shared::Shared;
-use crate::api::{ExtendedPublication, PublicationApproval, PublicationKind, PublicationRef};
+use crate::api::{ClusterPublication, PublicationApproval, PublicationKind, PublicationRef};
 use crate::cluster_access::checks::approval_of;
 use crate::kubernetes::undecodable::Undecodable;
 use crate::kubernetes::watch::{changes, intent_hash};
@@ -37,7 +37,7 @@ pub(super) async fn run(
 }
 
 /// The publication that an approval names, from the cache.
-fn publication_of(approval: &PublicationApproval, shared: &Shared) -> Option<Arc<ExtendedPublication>> {
+fn publication_of(approval: &PublicationApproval, shared: &Shared) -> Option<Arc<ClusterPublication>> {
     let (namespace, PublicationRef { kind, name }) =
         (approval.metadata.namespace.as_deref()?, &approval.spec.publication_ref);
     match kind.unwrap_or_default() {
@@ -51,7 +51,7 @@ fn publication_of(approval: &PublicationApproval, shared: &Shared) -> Option<Arc
 }
 
 /// The approvals that name a publication, stale ones included.
-pub(crate) fn of(object: &ExtendedPublication, shared: &Shared) -> Vec<Approval> {
+pub(crate) fn of(object: &ClusterPublication, shared: &Shared) -> Vec<Approval> {
     shared.caches.approvals.state().iter().filter_map(|approval| approval_of(object, approval)).collect()
 }
 
@@ -63,7 +63,7 @@ fn wake_publication(approval: &PublicationApproval, shared: &Shared) {
 }
 
 /// The publication's status has changed.
-pub(crate) fn wake_approvals(object: &ExtendedPublication, shared: &Shared) {
+pub(crate) fn wake_approvals(object: &ClusterPublication, shared: &Shared) {
     let all = shared.caches.approvals.state();
     all.iter()
         .filter(|approval| approval_of(object, approval).is_some())

@@ -1,7 +1,7 @@
 //! The state of the PublicationCluster controller.
 
 use super::guard::InUse;
-use crate::api::ExtendedCluster;
+use crate::api::PublicationCluster;
 use crate::controller::per_object::PerObject;
 use crate::controller::publication;
 use crate::controller::shared::Shared;
@@ -57,7 +57,7 @@ impl Context {
     }
 
     /// The next reconcile examines the cluster again, even while its deletion is held back.
-    pub(crate) fn forget_examination(&self, cluster: &ObjectRef<ExtendedCluster>) {
+    pub(crate) fn forget_examination(&self, cluster: &ObjectRef<PublicationCluster>) {
         if let Some(uid) = self.shared.caches.clusters.get(cluster).and_then(|cluster| cluster.uid()) {
             self.remembered.update(&uid, |it| (it.examination, it.followed) = (None, None));
         }

@@ -5,7 +5,7 @@ use super::context::Examination;
 use super::guard::InUse;
 use super::requeue::WHILE_DELETION_IS_BLOCKED;
 use super::resolve::Resolved;
-use crate::api::{ConditionType, ExtendedCluster, is_true};
+use crate::api::{ConditionType, PublicationCluster, is_true};
 use crate::environment::now;
 use crate::kubernetes::finalizer::{Finalizer, has_finalizer, set_finalizer};
 use kube::ResourceExt;
@@ -13,7 +13,7 @@ use kube::runtime::controller::Action;
 use publication_protocol::types::limits::STALLED_REOBSERVE_MS;
 
 /// Somebody replaced a ready object and dropped its finalizer, so the object needs a reconcile.
-pub(crate) fn lost_its_finalizer(object: &ExtendedCluster) -> bool {
+pub(crate) fn lost_its_finalizer(object: &PublicationCluster) -> bool {
     object.metadata.deletion_timestamp.is_none()
         && !has_finalizer(object)
         && shows(object, ConditionType::Ready)
@@ -74,7 +74,7 @@ fn still_holds(last: Option<&Examination>, in_use: &InUse, now_ms: u64) -> bool 
     })
 }
 
-fn shows(object: &ExtendedCluster, kind: ConditionType) -> bool {
+fn shows(object: &PublicationCluster, kind: ConditionType) -> bool {
     object.status.as_ref().is_some_and(|status| is_true(&status.conditions, kind))
 }
 

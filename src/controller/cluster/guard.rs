@@ -1,7 +1,7 @@
 //! A PublicationCluster that unresolved publications use is not deleted under them, and its endpoints do not become those
 //! of other servers unnoticed: what uses it is named. Pure.
 
-use crate::api::{ConditionType, ExtendedPublication, PublicationCluster, Word};
+use crate::api::{ClusterPublication, ConditionType, PublicationCluster, Word};
 use crate::kubernetes::conditions::Conditions;
 use crate::kubernetes::witness::Witness;
 use kube::ResourceExt;
@@ -27,8 +27,8 @@ struct User {
 impl InUse {
     /// Those that were dispatched, or may be (C-14), and are not over. What the platform gave up (`orphan`) does not
     /// count, unless it is being deleted: that the platform lets it go is read from the cluster, which goes after it.
-    pub(crate) fn of(cluster: &PublicationCluster, publications: &[Arc<ExtendedPublication>]) -> Self {
-        let uses = |p: &&Arc<ExtendedPublication>| {
+    pub(crate) fn of(cluster: &PublicationCluster, publications: &[Arc<ClusterPublication>]) -> Self {
+        let uses = |p: &&Arc<ClusterPublication>| {
             let status = p.status.as_ref();
             let operation = status.and_then(|s| s.operation_id.as_deref());
             let listed = operation.is_some_and(|id| cluster.has_given_up(id));
@@ -131,7 +131,7 @@ mod tests {
         cluster
     }
 
-    fn publication(name: &str, at: &str, status: &Value) -> Arc<ExtendedPublication> {
+    fn publication(name: &str, at: &str, status: &Value) -> Arc<ClusterPublication> {
         let object = json!({
             "apiVersion": "clickhouse.dpone.dev/v1alpha1", "kind": "ClusterPublication",
             "metadata": {"name": name, "namespace": "shop"},
@@ -144,7 +144,7 @@ mod tests {
         Arc::new(serde_json::from_value(object).unwrap())
     }
 
-    fn dispatched(name: &str, bound: &str) -> Arc<ExtendedPublication> {
+    fn dispatched(name: &str, bound: &str) -> Arc<ClusterPublication> {
         let status = json!({"phase": "InProgress", "authorityVersion": 3, "inventoryDigest": bound, "operationId": name});
         publication(name, "platform", &status)
     }

@@ -13,7 +13,7 @@ pub(crate) mod status;
 
 use super::publication;
 use super::running::{CONCURRENCY, Stop, run_controller};
-use crate::api::ExtendedCluster;
+use crate::api::PublicationCluster;
 use crate::kubernetes::undecodable::Undecodable;
 use crate::kubernetes::watch::{changes, spec_hash};
 use context::Context;
@@ -25,14 +25,15 @@ use std::sync::Arc;
 
 pub(super) async fn run(
     of_publications: Arc<publication::Context>,
-    woken: impl Stream<Item = ObjectRef<ExtendedCluster>> + Send + 'static,
+    woken: impl Stream<Item = ObjectRef<PublicationCluster>> + Send + 'static,
     stop: Stop,
 ) {
     let shared = Arc::clone(&of_publications.shared);
     let ctx = Arc::new(Context::new(Arc::clone(&shared), of_publications));
     let (clusters, writer) = reflector::store();
     let (at, undecodable) = ((&shared.client, &shared.scope), Undecodable::new(&shared.client));
-    let hash = |it: &ExtendedCluster| spec_hash(it, deletion::lost_its_finalizer(it).then_some("unguarded"));
+    let hash =
+        |it: &PublicationCluster| spec_hash(it, deletion::lost_its_finalizer(it).then_some("unguarded"));
     let woken = woken.inspect({
         let ctx = Arc::clone(&ctx);
         move |cluster| ctx.forget_examination(cluster)

@@ -3,7 +3,7 @@
 use super::Context;
 use super::resolve::Resolved;
 use super::status::Observed;
-use crate::api::{ExtendedCluster, MemberStatus};
+use crate::api::{MemberStatus, PublicationCluster};
 use crate::clickhouse::catalog::probe::{EndpointProbe, ServerProbe, probe};
 use crate::clickhouse::{Connection, MemberCatalog};
 use crate::cluster_access::credentials::connect_afresh;
@@ -43,7 +43,7 @@ pub(super) async fn replicas(cluster: &Resolved<'_>, ctx: &Context) -> (Observed
 }
 
 async fn probe_all(
-    cluster: &ExtendedCluster,
+    cluster: &PublicationCluster,
     client: &Client,
     observed: &mut Observed,
 ) -> Result<Replicas, Finding> {

@@ -4,7 +4,7 @@ use super::Context;
 use super::observe::Replicas;
 use super::resolve::Resolved;
 use super::status::{Examined, Observed, project};
-use crate::api::{Decode, ExtendedPublication, ExtendedSet};
+use crate::api::{ClusterPublication, PublicationSet};
 use crate::clickhouse::catalog::probe::{ServerProbe, probe};
 use crate::clickhouse::{Authority, BootstrapOutcome, Connection, DistributedDdl, MemberCatalog};
 use crate::cluster_access;
@@ -77,7 +77,7 @@ struct Port<'a> {
     inventory: Inventory,
     ddl: DistributedDdl,
     /// The publications as they were listed, by UID. A status is written only over that version.
-    listed: Mutex<HashMap<String, Arc<ExtendedPublication>>>,
+    listed: Mutex<HashMap<String, Arc<ClusterPublication>>>,
 }
 
 impl ClusterPort for Port<'_> {
@@ -174,9 +174,9 @@ impl ClusterPort for Port<'_> {
 
 impl Port<'_> {
     /// The cluster's publications, from the API server. `None` if a request fails or an object does not decode.
-    async fn list(&self) -> Option<Vec<ExtendedPublication>> {
-        let mut found = self.list_as(|object: ExtendedPublication| vec![object]).await.ok()??;
-        match self.list_as(|set: ExtendedSet| set.tables()).await {
+    async fn list(&self) -> Option<Vec<ClusterPublication>> {
+        let mut found = self.list_as(|object: ClusterPublication| vec![object]).await.ok()??;
+        match self.list_as(|set: PublicationSet| set.tables()).await {
             // An operator that may not list sets has not run any.
             Err(error) if is_forbidden(&error) && self.ctx.shared.caches.sets.store.is_empty() => {}
             tables => found.extend(tables.ok()??),
@@ -186,10 +186,13 @@ impl Port<'_> {
 
     async fn list_as<K>(
         &self,
-        publications: impl Fn(K) -> Vec<ExtendedPublication>,
-    ) -> kube::Result<Option<Vec<ExtendedPublication>>>
+        publications: impl Fn(K) -> Vec<ClusterPublication>,
+    ) -> kube::Result<Option<Vec<ClusterPublication>>>
     where
-        K: Decode + Resource<DynamicType = (), Scope = NamespaceResourceScope> + Clone + std::fmt::Debug,
+        K: serde::de::DeserializeOwned
+            + Resource<DynamicType = (), Scope = NamespaceResourceScope>
+            + Clone
+            + std::fmt::Debug,
     {
         let shared = &self.ctx.shared;
         let mut found = Vec::new();
@@ -211,6 +214,6 @@ impl Port<'_> {
     }
 }
 
-fn full_name(object: &ExtendedPublication) -> String {
+fn full_name(object: &ClusterPublication) -> String {
     format!("{}/{}", object.namespace().unwrap_or_default(), object.name_any())
 }

@@ -4,7 +4,7 @@ use super::follow::{self, Following};
 use super::resolve::Resolved;
 use super::status::{Examined, project};
 use super::{Context, deletion, observe, perform, requeue};
-use crate::api::{ExtendedCluster, PublicationClusterStatus};
+use crate::api::{PublicationCluster, PublicationClusterStatus};
 use crate::controller::log;
 use crate::kubernetes::refused::refusal;
 use crate::kubernetes::writes::apply_status_over;
@@ -15,11 +15,11 @@ use std::sync::Arc;
 use tracing::Instrument;
 
 /// Runs when the object changes, when a publication asks for it, and with backoff until the cluster is ready.
-pub(crate) async fn reconcile(object: Arc<ExtendedCluster>, ctx: Arc<Context>) -> kube::Result<Action> {
+pub(crate) async fn reconcile(object: Arc<PublicationCluster>, ctx: Arc<Context>) -> kube::Result<Action> {
     steps(&object, &ctx).inspect_err(log::failed).instrument(log::cluster(&object)).await
 }
 
-async fn steps(object: &ExtendedCluster, ctx: &Context) -> kube::Result<Action> {
+async fn steps(object: &PublicationCluster, ctx: &Context) -> kube::Result<Action> {
     let Some(cluster) = Resolved::of(object, &ctx.shared.caches) else {
         return Ok(ctx.shared.caches.retry());
     };

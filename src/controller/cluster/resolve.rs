@@ -2,7 +2,7 @@
 
 use super::guard::InUse;
 use super::observe::Replicas;
-use crate::api::{ExtendedCluster, ExtendedPublication};
+use crate::api::{ClusterPublication, PublicationCluster};
 use crate::cluster_access::examination::facade_facts;
 use crate::cluster_access::status::stage;
 use crate::controller::shared::Caches;
@@ -17,7 +17,7 @@ use std::sync::Arc;
 
 /// A PublicationCluster at the start of a reconcile.
 pub(super) struct Resolved<'a> {
-    pub(super) object: &'a ExtendedCluster,
+    pub(super) object: &'a PublicationCluster,
     pub(super) uid: String,
     /// Every write of this reconcile fails if somebody else has changed the object.
     pub(super) version: Version,
@@ -26,7 +26,7 @@ pub(super) struct Resolved<'a> {
     pub(super) deleted: bool,
     pub(super) has_finalizer: bool,
     /// The cluster's publications. They are read once, so that the whole reconcile sees the same ones.
-    pub(super) publications: Vec<Arc<ExtendedPublication>>,
+    pub(super) publications: Vec<Arc<ClusterPublication>>,
     pub(super) in_use: InUse,
     /// The roots that publications of this cluster have shown (B-6).
     published_under: BTreeSet<RootId>,
@@ -37,7 +37,7 @@ pub(super) struct Resolved<'a> {
 impl<'a> Resolved<'a> {
     /// `None` while the caches cannot be trusted. B-6 asks whether a publication has ever shown a root, and an empty cache
     /// would say no.
-    pub(super) fn of(object: &'a ExtendedCluster, caches: &Caches) -> Option<Self> {
+    pub(super) fn of(object: &'a PublicationCluster, caches: &Caches) -> Option<Self> {
         if !caches.ready.is_ready() || caches.written.is_ahead_of(object) {
             return None;
         }

@@ -6,7 +6,7 @@ pub(super) mod status;
 use super::per_object::PerObject;
 use super::running::run_controller;
 use super::shared::Shared;
-use crate::api::{ExtendedCluster, TablePlacement};
+use crate::api::{PublicationCluster, TablePlacement};
 use crate::kubernetes::undecodable::Undecodable;
 use crate::kubernetes::watch::{changes, spec_hash};
 use futures::{Stream, StreamExt};
@@ -22,7 +22,7 @@ const CONCURRENCY: u16 = 32;
 /// Runs until `stop`. `woken` names clusters whose placements are to be looked at now.
 pub(super) async fn run(
     shared: Arc<Shared>,
-    woken: impl Stream<Item = ObjectRef<ExtendedCluster>> + Send + 'static,
+    woken: impl Stream<Item = ObjectRef<PublicationCluster>> + Send + 'static,
     stop: impl Future<Output = ()> + Send + Sync + 'static,
 ) {
     let (placements, writer) = reflector::store();
@@ -48,7 +48,7 @@ struct Context {
 
 impl Context {
     /// The placements that name this cluster.
-    fn of(&self, cluster: &ObjectRef<ExtendedCluster>) -> Vec<ObjectRef<TablePlacement>> {
+    fn of(&self, cluster: &ObjectRef<PublicationCluster>) -> Vec<ObjectRef<TablePlacement>> {
         let all = self.placements.state();
         all.iter()
             .filter(|it| cluster_of(it) == *cluster)
@@ -57,7 +57,7 @@ impl Context {
     }
 }
 
-fn cluster_of(object: &TablePlacement) -> ObjectRef<ExtendedCluster> {
+fn cluster_of(object: &TablePlacement) -> ObjectRef<PublicationCluster> {
     ObjectRef::new(&object.spec.cluster_ref.name)
         .within(object.metadata.namespace.as_deref().unwrap_or_default())
 }

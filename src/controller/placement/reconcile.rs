@@ -1,7 +1,7 @@
 //! One reconcile of a TablePlacement: a pass of the driver, between the writes of its finalizer.
 
 use super::{Context, cluster_of, status};
-use crate::api::{ExtendedCluster, RECLAIM_ANNOTATION, TRANSITION_FINALIZER, TablePlacement};
+use crate::api::{PublicationCluster, RECLAIM_ANNOTATION, TRANSITION_FINALIZER, TablePlacement};
 use crate::clickhouse::{Authority, DistributedDdl, MemberCatalog};
 use crate::cluster_access::credentials::connect;
 use crate::cluster_access::no_cluster;
@@ -183,9 +183,9 @@ async fn driven(
 }
 
 /// V-1: of two objects for one table the older counts. Two PublicationClusters with one control table are one cluster.
-fn is_first(object: &TablePlacement, cluster: &ExtendedCluster, ctx: &Context) -> Result<(), Finding> {
+fn is_first(object: &TablePlacement, cluster: &PublicationCluster, ctx: &Context) -> Result<(), Finding> {
     let root =
-        |cluster: &ExtendedCluster| cluster.status.as_ref().and_then(|status| status.facade_root.clone());
+        |cluster: &PublicationCluster| cluster.status.as_ref().and_then(|status| status.facade_root.clone());
     let is_rival = |other: &TablePlacement| {
         let its = || ctx.shared.caches.clusters.get(&cluster_of(other)).and_then(|its| root(&its));
         (&other.spec.database, &other.spec.table) == (&object.spec.database, &object.spec.table)
@@ -206,7 +206,7 @@ fn is_first(object: &TablePlacement, cluster: &ExtendedCluster, ctx: &Context) -
 }
 
 /// The record is free again for the publications and the expiry that have waited for it.
-fn wake_others(object: &TablePlacement, cluster: &ExtendedCluster, ctx: &Context) {
+fn wake_others(object: &TablePlacement, cluster: &PublicationCluster, ctx: &Context) {
     let target = (object.spec.database.clone(), object.spec.table.clone());
     let publications = ctx.shared.caches.tables();
     let waiting = publications.iter().filter(|p| p.is_of(cluster) && !p.is_finished());

@@ -2,7 +2,7 @@
 //!
 //! Objects are listed from the API server. A cache may lack the newest, and lacks those that do not decode.
 
-use crate::api::{Decode, ExtendedCluster, ExtendedPublication, ExtendedSet};
+use crate::api::{ClusterPublication, PublicationCluster, PublicationSet};
 use crate::clickhouse::Connection;
 use crate::clickhouse::catalog::leftovers::requested;
 use crate::cluster_access::created_ms;
@@ -25,16 +25,16 @@ const PAGE_SIZE: u32 = 200;
 /// Objects of every PublicationCluster count, because two of them may lead to the same servers.
 pub(super) async fn read(
     shared: &Shared,
-    (cluster, connection): (&ExtendedCluster, &Connection),
+    (cluster, connection): (&PublicationCluster, &Connection),
     database: &str,
 ) -> Result<Vec<Mention>, Finding> {
     let mut mentions = Vec::new();
-    for requests in cluster.additions().access.iter().filter_map(|entry| entry.sql_requests.as_ref()) {
+    for requests in cluster.spec.access.iter().filter_map(|entry| entry.sql_requests.as_ref()) {
         let by = format!("a request in {}", requests.table);
         let tables = requested(connection, &requests.table).await?.into_iter();
         mentions.extend(tables.map(|table| Mention { by: by.clone(), table, failed_age_seconds: None }));
     }
-    let mut add = |kind: &str, object: &ExtendedPublication| {
+    let mut add = |kind: &str, object: &ClusterPublication| {
         if object.spec.database == database {
             let by = format!("{kind} {}/{}", object.namespace().unwrap_or_default(), object.name_any());
             let (target, candidate) = (object.spec.target.clone(), object.spec.candidate.clone());
@@ -42,22 +42,22 @@ pub(super) async fn read(
             mentions.push(Mention { by, table: candidate, failed_age_seconds: failed_age_seconds(object) });
         }
     };
-    each(shared, |object: ExtendedPublication| add("publication", &object)).await?;
-    each(shared, |set: ExtendedSet| set.tables().iter().for_each(|table| add("set", table))).await?;
+    each(shared, |object: ClusterPublication| add("publication", &object)).await?;
+    each(shared, |set: PublicationSet| set.tables().iter().for_each(|table| add("set", table))).await?;
     Ok(mentions)
 }
 
 /// Tells the failed publications of this candidate, so that `tables` stops counting it. Nothing else depends on that.
-pub(in crate::controller) async fn mark_pruned(shared: &Shared, cluster: &ExtendedCluster, names: &Names) {
+pub(in crate::controller) async fn mark_pruned(shared: &Shared, cluster: &PublicationCluster, names: &Names) {
     for object in shared.caches.tables() {
         let is_it = object.spec.database == names.database && object.spec.candidate == names.candidate;
         if !is_it || !object.is_of(cluster) {
             continue;
         }
         let kind = if object.is_of_set() {
-            ApiResource::erase::<ExtendedSet>(&())
+            ApiResource::erase::<PublicationSet>(&())
         } else {
-            ApiResource::erase::<ExtendedPublication>(&())
+            ApiResource::erase::<ClusterPublication>(&())
         };
         let api = Api::<DynamicObject>::namespaced_with(
             shared.client.clone(),
@@ -72,13 +72,16 @@ pub(in crate::controller) async fn mark_pruned(shared: &Shared, cluster: &Extend
     }
 }
 
-fn failed_age_seconds(object: &ExtendedPublication) -> Option<u64> {
+fn failed_age_seconds(object: &ClusterPublication) -> Option<u64> {
     object.has_left_its_candidate().then(|| now().wall_ms.saturating_sub(created_ms(object)) / 1_000)
 }
 
 async fn each<K>(shared: &Shared, mut visit: impl FnMut(K)) -> Result<(), Finding>
 where
-    K: Resource<DynamicType = (), Scope = NamespaceResourceScope> + Decode + Clone + Debug,
+    K: Resource<DynamicType = (), Scope = NamespaceResourceScope>
+        + serde::de::DeserializeOwned
+        + Clone
+        + Debug,
 {
     let unread = |_| {
         let message = format!("the operator could not list the {}", K::plural(&()));

@@ -1,7 +1,7 @@
 //! Resolve and observe: from a request to its cluster, and to the candidates that are there now.
 
 use super::mentions;
-use crate::api::{ExtendedCluster, PublicationPrune};
+use crate::api::{PublicationCluster, PublicationPrune};
 use crate::clickhouse::catalog::leftovers;
 use crate::clickhouse::{Authority, MemberCatalog};
 use crate::cluster_access::credentials::{connect, deadlines};
@@ -19,7 +19,7 @@ use std::sync::Arc;
 
 /// One look at a database that the request's namespace may publish to.
 pub(super) struct Site {
-    pub(super) cluster: Arc<ExtendedCluster>,
+    pub(super) cluster: Arc<PublicationCluster>,
     pub(super) tables: Vec<Leftover>,
     pub(super) mentions: Vec<Mention>,
     root: RootId,

@@ -2,7 +2,7 @@
 //!
 //! Results live in memory. After a restart the checks run again, and an approval still holds if they find the same.
 
-use crate::api::ExtendedPublication;
+use crate::api::ClusterPublication;
 use crate::cluster_access::checks::{Runner, concurrent_max};
 use crate::controller::shared::Shared;
 use crate::environment::now;
@@ -83,7 +83,7 @@ impl CheckRuns {
     /// Starts the jobs that are due, unless some are running for this content. The object is reconciled when they have ended.
     pub(super) fn start(
         &self,
-        (object, requested_at): (&Arc<ExtendedPublication>, Option<String>),
+        (object, requested_at): (&Arc<ClusterPublication>, Option<String>),
         audit: &Audit,
         runner: Runner,
         shared: &Arc<Shared>,

@@ -5,7 +5,7 @@ use super::scheduling::concurrency::ConcurrencyLimiter;
 use super::scheduling::pending_releases::PendingReleases;
 use super::scheduling::turns::JustEnded;
 use super::status::phase_time::Entered;
-use crate::api::ExtendedPublication;
+use crate::api::ClusterPublication;
 use crate::controller::per_object::PerObject;
 use crate::controller::shared::Shared;
 use kube::runtime::events::{Recorder, Reporter};
@@ -52,7 +52,7 @@ impl Context {
     }
 
     /// G-4: a verdict that concerns this object took effect.
-    pub(crate) fn verdict_took_effect(&self, object: &ObjectRef<ExtendedPublication>) {
+    pub(crate) fn verdict_took_effect(&self, object: &ObjectRef<ClusterPublication>) {
         object.extra.uid.iter().for_each(|uid| self.verdict_concerns(uid));
     }
 
@@ -61,7 +61,7 @@ impl Context {
         self.new_verdict.set(uid, true);
     }
 
-    pub(super) fn status_is_unwritable(&self, object: &ExtendedPublication) -> bool {
+    pub(super) fn status_is_unwritable(&self, object: &ClusterPublication) -> bool {
         let uid = object.metadata.uid.as_deref();
         uid.is_some_and(|uid| self.trackers.is(uid, Tracker::status_is_unwritable))
     }

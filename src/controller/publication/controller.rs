@@ -1,7 +1,7 @@
 //! Watches ClusterPublications and their PublicationClusters, and starts a reconcile whenever one is due.
 
 use super::{Context, expiry, reconcile};
-use crate::api::{ExtendedCluster, ExtendedPublication};
+use crate::api::{ClusterPublication, PublicationCluster};
 use crate::controller::running::{PUBLICATIONS, Stop, run_controller};
 use crate::kubernetes::undecodable::Undecodable;
 use crate::kubernetes::watch::{changes, spec_hash};
@@ -17,15 +17,15 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 /// A cluster that has changed, and whether that concerns its finished objects too.
-pub(crate) type ChangedCluster = (ObjectRef<ExtendedCluster>, bool);
+pub(crate) type ChangedCluster = (ObjectRef<PublicationCluster>, bool);
 
 /// The caches that this controller fills, and its channels to the others.
 pub(crate) struct Wiring {
-    pub(crate) publications: Writer<ExtendedPublication>,
+    pub(crate) publications: Writer<ClusterPublication>,
     /// This is a second watch of the few clusters, so that a publication reads the very status that has woken it.
-    pub(crate) clusters: Writer<ExtendedCluster>,
-    pub(crate) woken: UnboundedReceiver<ObjectRef<ExtendedPublication>>,
-    pub(crate) after_verdict: UnboundedReceiver<ObjectRef<ExtendedPublication>>,
+    pub(crate) clusters: Writer<PublicationCluster>,
+    pub(crate) woken: UnboundedReceiver<ObjectRef<ClusterPublication>>,
+    pub(crate) after_verdict: UnboundedReceiver<ObjectRef<ClusterPublication>>,
     pub(crate) cluster_changed: UnboundedSender<ChangedCluster>,
 }
 
@@ -33,7 +33,7 @@ pub(crate) struct Wiring {
 pub(crate) async fn run(
     ctx: Arc<Context>,
     wiring: Wiring,
-    on_change: impl Fn(&ExtendedPublication) -> Option<u64> + Send + 'static,
+    on_change: impl Fn(&ClusterPublication) -> Option<u64> + Send + 'static,
     stop: Stop,
 ) {
     let shared = Arc::clone(&ctx.shared);
@@ -44,7 +44,7 @@ pub(crate) async fn run(
         changes(at, wiring.clusters, Undecodable::new(&shared.client), caches.ready.caches(), cluster_hash);
     let users = {
         let (shared, ttls) = (Arc::clone(&shared), Mutex::new(HashMap::new()));
-        move |cluster: ExtendedCluster| {
+        move |cluster: PublicationCluster| {
             let name = ObjectRef::from_obj(&cluster);
             shared.agenda.wake.notify_one();
             shared.wake.placements(name.clone());
@@ -71,7 +71,7 @@ pub(crate) async fn run(
 }
 
 /// Publications wait for these parts of their cluster's status.
-fn cluster_hash(cluster: &ExtendedCluster) -> Option<u64> {
+fn cluster_hash(cluster: &PublicationCluster) -> Option<u64> {
     let status = cluster.status.as_ref();
     let awaited =
         status.map(|it| format!("{:?}{:?}{:?}", it.facade_root, it.inventory_digest, it.conditions));

@@ -2,7 +2,7 @@
 
 use super::status::stages;
 use crate::api::{
-    ClusterPublicationStatus, ConditionType, ExtendedCluster, ExtendedPublication, Outcome, Phase,
+    ClusterPublication, ClusterPublicationStatus, ConditionType, Outcome, Phase, PublicationCluster,
     REQUESTED_AT_ANNOTATION, is_true,
 };
 use crate::cluster_access::{created_ms, deadline_ms, deadline_passed};
@@ -38,9 +38,9 @@ pub(super) enum Lifecycle {
 
 /// The input of one reconcile.
 pub(super) struct Input {
-    pub(super) object: Arc<ExtendedPublication>,
+    pub(super) object: Arc<ClusterPublication>,
     pub(super) uid: String,
-    pub(super) cluster: ObjectRef<ExtendedCluster>,
+    pub(super) cluster: ObjectRef<PublicationCluster>,
     /// The status before this reconcile.
     pub(super) status: ClusterPublicationStatus,
     pub(super) lifecycle: Lifecycle,
@@ -59,7 +59,7 @@ pub(super) struct Input {
 }
 
 impl Input {
-    pub(super) fn new(object: Arc<ExtendedPublication>, written: &Arc<Written>, now_ms: u64) -> Self {
+    pub(super) fn new(object: Arc<ClusterPublication>, written: &Arc<Written>, now_ms: u64) -> Self {
         let status = object.status.clone().unwrap_or_default();
         let state = state(&object, &status, now_ms);
         let lifecycle = match (object.is_finished(), has_finalizer(object.as_ref()), object.is_deleted()) {
@@ -94,7 +94,7 @@ impl Input {
 
     /// A digest of what a person can change to have a failed DROP retried, apart from `requestedAt` (G-4). The status stores
     /// it, so every release must compute it in the same way.
-    pub(super) fn digest(&self, cluster: &ExtendedCluster) -> String {
+    pub(super) fn digest(&self, cluster: &PublicationCluster) -> String {
         let mut annotations = self.object.annotations().clone();
         annotations.remove(REQUESTED_AT_ANNOTATION);
         let all = format!("{annotations:?}/{:?}/{:?}", self.object.labels(), cluster.metadata.generation);
@@ -102,7 +102,7 @@ impl Input {
     }
 }
 
-fn state(object: &ExtendedPublication, status: &ClusterPublicationStatus, now_ms: u64) -> ObjectState {
+fn state(object: &ClusterPublication, status: &ClusterPublicationStatus, now_ms: u64) -> ObjectState {
     let error = status.error.as_ref();
     let code =
         error.and_then(|error| ErrorCode::ALL.iter().copied().find(|code| code.as_str() == error.code));
@@ -136,7 +136,7 @@ fn state(object: &ExtendedPublication, status: &ClusterPublicationStatus, now_ms
     state
 }
 
-fn requested_at(object: &ExtendedPublication) -> Option<String> {
+fn requested_at(object: &ClusterPublication) -> Option<String> {
     let value = object.annotations().get(REQUESTED_AT_ANNOTATION).filter(|value| !value.is_empty())?;
     Some(match value.len() {
         ..=REQUESTED_AT_BYTES_MAX => value.clone(),

@@ -2,7 +2,7 @@
 
 use super::scheduling::pending_releases::PendingReleases;
 use super::status;
-use crate::api::ExtendedPublication;
+use crate::api::ClusterPublication;
 use crate::controller::claims::Claims;
 use crate::kubernetes::scope::Scope;
 use crate::kubernetes::writes::{Version, apply_status_over};
@@ -18,7 +18,7 @@ use std::sync::Arc;
 pub(crate) struct ObjectOwners {
     pub(crate) client: Client,
     pub(crate) scope: Scope,
-    pub(crate) object: Arc<ExtendedPublication>,
+    pub(crate) object: Arc<ClusterPublication>,
     /// UID of the PublicationCluster.
     pub(crate) cluster: String,
     pub(crate) claims: Arc<Claims>,

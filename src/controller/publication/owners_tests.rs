@@ -47,7 +47,7 @@ fn refused(code: u16, reason: &str) -> Says {
 }
 
 fn owners(server: Says, namespaces: &[&str]) -> ObjectOwners {
-    let object: ExtendedPublication = serde_json::from_value(object("u")).unwrap();
+    let object: ClusterPublication = serde_json::from_value(object("u")).unwrap();
     let (wake, _) = crate::controller::shared::Wakeups::channels();
     ObjectOwners {
         client: Client::new(server, "default"),

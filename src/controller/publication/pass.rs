@@ -78,7 +78,7 @@ async fn attempt(
     }
     let connection = Arc::new(connect(&ctx.shared.client, &operation.cluster).await?.reusing_connections());
     let mut request = request(input, operation);
-    if input.object.additions().rebuild.is_some() {
+    if input.object.spec.rebuild.is_some() {
         let Intent { root, owner, names, .. } = &operation.intent;
         let read = Authority::new(Arc::clone(&connection)).read_all(&rebuild_key(*root, names)).await;
         request.terms.read_rebuild(owner, names, &read)?;
@@ -155,7 +155,7 @@ async fn run_driver(
     };
     let written = |phase: Phase| {
         log::phase(phase);
-        if input.object.additions().rebuild.is_some() && !phase.is_cleanup() {
+        if input.object.spec.rebuild.is_some() && !phase.is_cleanup() {
             ctx.shared.wake.switching.send_replace(());
         }
     };

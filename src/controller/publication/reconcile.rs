@@ -6,7 +6,7 @@ use super::reprobe::probe_cluster;
 use super::resolve::{Resolved, resolve};
 use super::scheduling::turns::wake_next;
 use super::{Context, expiry, log, pass};
-use crate::api::ExtendedPublication;
+use crate::api::ClusterPublication;
 use crate::controller::approval::wake_approvals;
 use crate::environment::now;
 use crate::kubernetes::finalizer::{Finalizer, Guarded, set_finalizer};
@@ -59,9 +59,9 @@ pub(super) trait Subject: Sync {
 }
 
 impl Subject for Input {
-    type Stored = ExtendedPublication;
+    type Stored = ClusterPublication;
 
-    fn stored(&self) -> (&ExtendedPublication, &Version) {
+    fn stored(&self) -> (&ClusterPublication, &Version) {
         (&self.object, &self.version)
     }
 
@@ -88,7 +88,7 @@ impl Subject for Input {
 }
 
 /// Reconciles one ClusterPublication.
-pub(crate) async fn reconcile(object: Arc<ExtendedPublication>, ctx: Arc<Context>) -> kube::Result<Action> {
+pub(crate) async fn reconcile(object: Arc<ClusterPublication>, ctx: Arc<Context>) -> kube::Result<Action> {
     let (span, caches) = (log::span(&object), &ctx.shared.caches);
     // An empty cache would say that there is no such cluster, and nobody else in the queue.
     if !caches.ready.is_ready() || caches.written.is_ahead_of(object.as_ref()) {
@@ -182,7 +182,7 @@ async fn advance(subject: &impl Subject, ctx: &Context) -> kube::Result<Action> 
 
 /// Ends an object whose records the platform gave up (B-6).
 pub(crate) async fn end_lost(
-    object: &Arc<ExtendedPublication>,
+    object: &Arc<ClusterPublication>,
     ctx: &Context,
     finding: Finding,
 ) -> kube::Result<()> {

@@ -3,7 +3,7 @@
 use super::input::Input;
 use super::scheduling::turns;
 use super::{Context, log};
-use crate::api::ExtendedCluster;
+use crate::api::PublicationCluster;
 use crate::cluster_access::terms::terms;
 use crate::cluster_access::{self, admitted, no_cluster, not_going};
 use crate::controller::shared::Shared;
@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 /// An operation, and the cluster to run it on.
 pub(super) struct Operation {
-    pub(super) cluster: Arc<ExtendedCluster>,
+    pub(super) cluster: Arc<PublicationCluster>,
     pub(super) intent: Intent,
     pub(super) terms: Terms,
 }
@@ -46,7 +46,7 @@ pub(super) async fn resolve(input: &Input, ctx: &Context) -> Resolved {
 }
 
 struct Permitted {
-    cluster: Arc<ExtendedCluster>,
+    cluster: Arc<PublicationCluster>,
     denied: Option<Finding>,
     terms: Terms,
 }
@@ -64,14 +64,14 @@ async fn permitted_cluster(input: &Input, shared: &Shared) -> Result<Permitted, 
     Ok(Permitted { cluster, denied, terms })
 }
 
-async fn cluster(input: &Input, shared: &Shared) -> Result<Arc<ExtendedCluster>, Finding> {
+async fn cluster(input: &Input, shared: &Shared) -> Result<Arc<PublicationCluster>, Finding> {
     let (namespace, name) = (input.cluster.namespace.as_deref().unwrap_or_default(), &input.cluster.name);
     shared.scope.covers(namespace, name)?;
     if let Some(cached) = shared.caches.clusters.get(&input.cluster) {
         return Ok(cached);
     }
     // Two watches have no common order, so the cache may lack a cluster that was applied together with the object.
-    let api: Api<ExtendedCluster> = Api::namespaced(shared.client.clone(), namespace);
+    let api: Api<PublicationCluster> = Api::namespaced(shared.client.clone(), namespace);
     // If the GET fails, the cache's answer stands.
     let found = api.get_opt(name).await.unwrap_or_default();
     // An invalid name such as `a?` becomes part of the URL and returns the object `a`.
@@ -83,7 +83,7 @@ async fn cluster(input: &Input, shared: &Shared) -> Result<Arc<ExtendedCluster>,
 fn operation(
     input: &Input,
     ctx: &Context,
-    cluster: Arc<ExtendedCluster>,
+    cluster: Arc<PublicationCluster>,
     denied: Option<Finding>,
     mut terms: Terms,
 ) -> Result<Operation, Finding> {

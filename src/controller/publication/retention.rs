@@ -16,7 +16,7 @@ pub(super) fn tell_upkeep(input: &Input, ctx: &Context, conclusion: &Conclusion)
         ctx.shared.agenda.look_after(input.cluster.clone(), (held.database, held.table), HEAD_START_MS);
     }
     // A rollback that ends without an answer from ClickHouse may leave its table under the candidate name.
-    let retains = extension.retains() || object.additions().restore.is_some();
+    let retains = extension.retains() || object.spec.restore.is_some();
     // Somebody may take the finalizer off a deleted object. The upkeep then goes by the cluster's `recovery`.
     let mut upkeep = Upkeep::new(Vec::new());
     upkeep.automatic_repair = input.object.is_deleted();

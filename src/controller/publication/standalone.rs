@@ -3,7 +3,7 @@
 use super::input::Input;
 use super::resolve::{Operation, Resolved};
 use super::{pass, report, status};
-use crate::api::{ExtendedCluster, ExtendedPublication};
+use crate::api::{ClusterPublication, PublicationCluster};
 use crate::clickhouse::{Authority, Connection, DistributedDdl, MemberCatalog};
 use crate::cluster_access::intent;
 use crate::cluster_access::terms::terms;
@@ -20,12 +20,12 @@ use std::sync::Arc;
 
 #[derive(Debug)]
 pub(in crate::controller) struct Publication {
-    pub(in crate::controller) object: ExtendedPublication,
+    pub(in crate::controller) object: ClusterPublication,
     tracker: Tracker,
 }
 
 impl Publication {
-    pub(in crate::controller) fn new(mut object: ExtendedPublication) -> Self {
+    pub(in crate::controller) fn new(mut object: ClusterPublication) -> Self {
         object.metadata.uid = object.metadata.name.clone();
         Self { object, tracker: Tracker::default() }
     }
@@ -33,7 +33,7 @@ impl Publication {
     /// Runs one pass of the driver, unless the publication has ended.
     pub(in crate::controller) async fn pass(
         &mut self,
-        cluster: &Arc<ExtendedCluster>,
+        cluster: &Arc<PublicationCluster>,
         connection: &Arc<Connection>,
         rebuild: &Request,
     ) -> Result<(), Finding> {
@@ -44,7 +44,7 @@ impl Publication {
         let operation = Operation {
             cluster: Arc::clone(cluster),
             intent: intent(&rebuild.owner.kube_uid, &self.object, cluster, rebuild.root, input.begun_ms)?,
-            terms: terms(&self.object, cluster, &Vec::from_iter(&cluster.additions().access))?,
+            terms: terms(&self.object, cluster, &Vec::from_iter(&cluster.spec.access))?,
         };
         let ports = Ports {
             control: &Authority::new(Arc::clone(connection)),

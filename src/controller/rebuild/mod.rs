@@ -20,7 +20,7 @@ pub(super) use reconcile::wake_if_awaited;
 use super::per_object::PerObject;
 use super::running::run_controller;
 use super::shared::Shared;
-use crate::api::{ExtendedCluster, TableRebuild, TableRebuildStatus};
+use crate::api::{PublicationCluster, TableRebuild, TableRebuildStatus};
 use crate::kubernetes::undecodable::Undecodable;
 use crate::kubernetes::watch::{changes, intent_hash};
 use futures::{Stream, StreamExt};
@@ -50,7 +50,7 @@ struct Context {
 pub(super) async fn run(
     shared: Arc<Shared>,
     woken: impl Stream<Item = ObjectRef<TableRebuild>> + Send + 'static,
-    paused: impl Stream<Item = ObjectRef<ExtendedCluster>>,
+    paused: impl Stream<Item = ObjectRef<PublicationCluster>>,
     stop: impl Future<Output = ()> + Send + Sync + 'static,
 ) {
     let (rebuilds, writer) = reflector::store();

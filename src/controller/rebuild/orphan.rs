@@ -1,6 +1,6 @@
 //! Y-7: ends the rebuilds whose object is gone, so that no table stays paused.
 
-use crate::api::{ExtendedCluster, TableRebuild};
+use crate::api::{PublicationCluster, TableRebuild};
 use crate::clickhouse::Authority;
 use crate::clickhouse::rebuild::Servers;
 use crate::cluster_access::credentials::connect;
@@ -46,7 +46,7 @@ pub(super) fn held_elsewhere(request: &Request, other: &Rebuild) -> Report {
 }
 
 /// Returns when the rebuild that has paused this cluster's tables last has an object, or has lifted its pause.
-pub(super) async fn adopt(shared: &Shared, cluster: ObjectRef<ExtendedCluster>) {
+pub(super) async fn adopt(shared: &Shared, cluster: ObjectRef<PublicationCluster>) {
     let mut memory = Memory::default();
     while let Some(cluster) = shared.caches.clusters.get(&cluster).filter(|_| !shared.stop.is_set()) {
         if lift(shared, &cluster, &mut memory).await == Ok(true) {
@@ -62,7 +62,7 @@ pub(crate) async fn last_paused(control: &Authority) -> Result<Option<Rebuild>, 
     stored(control, &turn.payload).await?.map(|row| Rebuild::decode(&row)).transpose()
 }
 
-async fn lift(shared: &Shared, cluster: &ExtendedCluster, memory: &mut Memory) -> Result<bool, Finding> {
+async fn lift(shared: &Shared, cluster: &PublicationCluster, memory: &mut Memory) -> Result<bool, Finding> {
     let connection = Arc::new(connect(&shared.client, cluster).await?);
     let record = last_paused(&Authority::new(Arc::clone(&connection))).await?;
     let Some(record) = record.filter(|record| record.stage.may_pause()) else { return Ok(true) };

@@ -3,7 +3,7 @@
 use super::report::Reporter;
 use super::{Context, ended, leftovers, orphan};
 use crate::api::tracking::{is_hook, is_tracked};
-use crate::api::{ConditionType, ExtendedPublication, Outcome, REBUILD_FINALIZER, TableRebuild};
+use crate::api::{ClusterPublication, ConditionType, Outcome, REBUILD_FINALIZER, TableRebuild};
 use crate::clickhouse::rebuild::Servers;
 use crate::cluster_access::credentials::{Asker, connect};
 use crate::cluster_access::{no_cluster, rebuild};
@@ -254,15 +254,15 @@ async fn run(
 }
 
 /// Starts a pass of the rebuild as soon as the cache shows that its publication waits for it.
-pub(in crate::controller) fn wake_if_awaited(publication: &ExtendedPublication, wake: &Wakeups) {
-    if let Some(rebuild) = &publication.additions().rebuild
+pub(in crate::controller) fn wake_if_awaited(publication: &ClusterPublication, wake: &Wakeups) {
+    if let Some(rebuild) = &publication.spec.rebuild
         && matches!(readiness(Some(publication)), Readiness::Admissible | Readiness::Ready)
     {
         wake.rebuild(ObjectRef::new(&rebuild.name).within(&publication.namespace().unwrap_or_default()));
     }
 }
 
-pub(super) fn readiness(publication: Option<&ExtendedPublication>) -> Readiness {
+pub(super) fn readiness(publication: Option<&ClusterPublication>) -> Readiness {
     let Some(status) = publication.and_then(|it| it.status.as_ref()) else {
         return Readiness::of(None, None);
     };
@@ -299,7 +299,7 @@ async fn ensure_publication(object: &TableRebuild, ctx: &Context, view: &View) -
             shared.wake.publication(&other);
         }
     }
-    let path = ExtendedPublication::url_path(&(), publication.namespace().as_deref());
+    let path = ClusterPublication::url_path(&(), publication.namespace().as_deref());
     let body = serde_json::to_value(&publication).map_err(kube::Error::SerdeError)?;
     let post =
         strict_post(&path, &format!("&fieldManager={MANAGER}"), &body).map_err(kube::Error::HttpError)?;

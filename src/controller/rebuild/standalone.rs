@@ -2,7 +2,7 @@
 
 use super::reconcile::readiness;
 use super::status;
-use crate::api::{ExtendedCluster, TableRebuild, TableRebuildStatus};
+use crate::api::{PublicationCluster, TableRebuild, TableRebuildStatus};
 use crate::clickhouse::rebuild::Servers;
 use crate::clickhouse::{Connection, ConnectionSpec};
 use crate::cluster_access::{checks, rebuild, scopes};
@@ -24,7 +24,7 @@ type Failure = Box<dyn std::error::Error + Send + Sync>;
 /// One rebuild that has access to every database of its cluster. It runs no checks and gets no approval.
 #[derive(Debug)]
 pub struct StandaloneRebuild {
-    cluster: Arc<ExtendedCluster>,
+    cluster: Arc<PublicationCluster>,
     operator: ConnectionSpec,
     rebuild_user: ConnectionSpec,
     memory: Memory,
@@ -34,7 +34,7 @@ pub struct StandaloneRebuild {
 
 impl StandaloneRebuild {
     /// The status of the cluster must have its `facadeRoot`.
-    pub fn new(cluster: ExtendedCluster, operator: ConnectionSpec, rebuild_user: ConnectionSpec) -> Self {
+    pub fn new(cluster: PublicationCluster, operator: ConnectionSpec, rebuild_user: ConnectionSpec) -> Self {
         let cluster = Arc::new(cluster);
         Self { cluster, operator, rebuild_user, memory: Memory::default(), status: None, publication: None }
     }

@@ -15,7 +15,7 @@ mod tables;
 mod tests;
 
 use super::shared::Shared;
-use crate::api::{ExtendedCluster, REQUEST_TABLE_LABEL};
+use crate::api::{PublicationCluster, REQUEST_TABLE_LABEL};
 use crate::clickhouse::Endpoint;
 use crate::cluster_access::discovery;
 use crate::cluster_access::{root, status::stage};
@@ -39,7 +39,7 @@ const TICK: Duration = Duration::from_millis(500);
 /// What the task of one cluster works with.
 struct Served {
     shared: Arc<Shared>,
-    cluster: Arc<ExtendedCluster>,
+    cluster: Arc<PublicationCluster>,
     tables: BTreeMap<String, Table>,
     replicas: Replicas,
     /// Rows without a final outcome at the last poll.
@@ -124,27 +124,27 @@ async fn supervise(shared: &Arc<Shared>) {
 }
 
 /// What a task depends on, besides its tables.
-fn settings(cluster: &ExtendedCluster) -> (Option<i64>, Option<&String>, bool, Vec<Endpoint>) {
+fn settings(cluster: &PublicationCluster) -> (Option<i64>, Option<&String>, bool, Vec<Endpoint>) {
     let root_id = cluster.status.as_ref().and_then(|status| status.facade_root.as_ref());
     (cluster.metadata.generation, root_id, root(cluster).is_ok(), members(cluster))
 }
 
-fn members(cluster: &ExtendedCluster) -> Vec<Endpoint> {
+fn members(cluster: &PublicationCluster) -> Vec<Endpoint> {
     discovery::endpoints(cluster, &discovery::known(cluster)).unwrap_or_default()
 }
 
-fn tables(cluster: &ExtendedCluster, held: &[Requested]) -> BTreeMap<String, Table> {
+fn tables(cluster: &PublicationCluster, held: &[Requested]) -> BTreeMap<String, Table> {
     let unanswered = held.iter().filter(|it| it.whole.is_of(cluster));
     let closed =
         unanswered.map(|it| (it.table().to_owned(), Table { namespace: it.namespace(), entry: None }));
-    let configured = cluster.additions().access.iter().enumerate().filter_map(|(at, entry)| {
+    let configured = cluster.spec.access.iter().enumerate().filter_map(|(at, entry)| {
         let requests = entry.sql_requests.as_ref()?;
         Some((requests.table.clone(), Table { namespace: requests.namespace.clone(), entry: Some(at) }))
     });
     closed.chain(configured).collect()
 }
 
-fn start(shared: &Arc<Shared>, cluster: Arc<ExtendedCluster>, tables: BTreeMap<String, Table>) -> Task {
+fn start(shared: &Arc<Shared>, cluster: Arc<PublicationCluster>, tables: BTreeMap<String, Table>) -> Task {
     let (span, members) = (super::log::cluster(&cluster), members(&cluster).len());
     let (shared, replicas) = (Arc::clone(shared), Replicas::new(members));
     let served = Arc::new(Served { shared, cluster, tables, replicas, open: AtomicUsize::new(0) });
@@ -156,7 +156,7 @@ fn start(shared: &Arc<Shared>, cluster: Arc<ExtendedCluster>, tables: BTreeMap<S
 }
 
 impl Served {
-    fn reference(&self) -> ObjectRef<ExtendedCluster> {
+    fn reference(&self) -> ObjectRef<PublicationCluster> {
         ObjectRef::from_obj(self.cluster.as_ref())
     }
 }

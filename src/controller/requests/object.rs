@@ -3,7 +3,7 @@
 use super::spec::Spec;
 use crate::api::tracking::inherited_labels;
 use crate::api::{
-    ExtendedCluster, ExtendedPublication, ExtendedSet, FINALIZER, GROUP, REQUEST_TABLE_LABEL, VERSION,
+    ClusterPublication, FINALIZER, GROUP, PublicationCluster, PublicationSet, REQUEST_TABLE_LABEL, VERSION,
     WITHDRAWN_LABEL, Word,
 };
 use crate::clickhouse::requests::RequestRow;
@@ -25,7 +25,7 @@ const ID_ANNOTATION: &str = "clickhouse.dpone.dev/request-id";
 const NAME_PREFIX: &str = "sql-";
 
 /// W-2: the name and the `invocationId` of a row's object.
-pub(super) fn name(cluster: &ObjectRef<ExtendedCluster>, row: &RequestRow) -> String {
+pub(super) fn name(cluster: &ObjectRef<PublicationCluster>, row: &RequestRow) -> String {
     let of_cluster = Canonical::new("request/v1").maybe(cluster.namespace.as_deref()).text(&cluster.name);
     format!("{NAME_PREFIX}{:.32}", of_cluster.text(&row.table).text(&row.key).digest().to_string())
 }
@@ -33,18 +33,18 @@ pub(super) fn name(cluster: &ObjectRef<ExtendedCluster>, row: &RequestRow) -> St
 /// A ClusterPublication, or a PublicationSet seen as publications.
 #[derive(Debug, Clone)]
 pub(super) struct Requested {
-    pub(super) whole: Arc<ExtendedPublication>,
-    pub(super) tables: Vec<Arc<ExtendedPublication>>,
+    pub(super) whole: Arc<ClusterPublication>,
+    pub(super) tables: Vec<Arc<ClusterPublication>>,
 }
 
-impl From<Arc<ExtendedPublication>> for Requested {
-    fn from(whole: Arc<ExtendedPublication>) -> Self {
+impl From<Arc<ClusterPublication>> for Requested {
+    fn from(whole: Arc<ClusterPublication>) -> Self {
         Self { tables: vec![Arc::clone(&whole)], whole }
     }
 }
 
-impl From<&ExtendedSet> for Requested {
-    fn from(set: &ExtendedSet) -> Self {
+impl From<&PublicationSet> for Requested {
+    fn from(set: &PublicationSet) -> Self {
         // Unlike a table's view, its row in the status has the table's own outcome.
         let mut tables = set.tables();
         for (table, row) in tables.iter_mut().zip(set.status.iter().flat_map(|status| &status.tables)) {
@@ -54,16 +54,16 @@ impl From<&ExtendedSet> for Requested {
     }
 }
 
-fn is_requested(object: &ExtendedPublication) -> bool {
+fn is_requested(object: &ClusterPublication) -> bool {
     let name = object.metadata.name.as_ref().filter(|name| name.starts_with(NAME_PREFIX));
     object.request_table().is_some() && name.is_some() && object.spec.invocation_id.as_ref() == name
 }
 
 fn resource(is_set: bool) -> ApiResource {
     if is_set {
-        ApiResource::erase::<ExtendedSet>(&())
+        ApiResource::erase::<PublicationSet>(&())
     } else {
-        ApiResource::erase::<ExtendedPublication>(&())
+        ApiResource::erase::<ClusterPublication>(&())
     }
 }
 
@@ -86,8 +86,8 @@ impl Requested {
 
     /// What the API server has under this name, whoever made it.
     pub(super) async fn get(client: &Client, namespace: &str, name: &str) -> kube::Result<Option<Self>> {
-        let publications = Api::<ExtendedPublication>::namespaced(client.clone(), namespace);
-        let sets = Api::<ExtendedSet>::namespaced(client.clone(), namespace);
+        let publications = Api::<ClusterPublication>::namespaced(client.clone(), namespace);
+        let sets = Api::<PublicationSet>::namespaced(client.clone(), namespace);
         let (publication, set) = futures::try_join!(publications.get_opt(name), sets.get_opt(name))?;
         Ok(publication.map(|it| Arc::new(it).into()).or_else(|| set.as_ref().map(Self::from)))
     }
@@ -96,7 +96,7 @@ impl Requested {
     /// still on its way.
     pub(super) async fn create(
         client: &Client,
-        cluster: &ExtendedCluster,
+        cluster: &PublicationCluster,
         (namespace, name): (&str, &str),
         row: &RequestRow,
         spec: &Spec,
@@ -131,7 +131,7 @@ impl Requested {
     }
 
     /// Whether the operator has created it for this row's id.
-    pub(super) fn is_for(&self, cluster: &ExtendedCluster, row: &RequestRow) -> bool {
+    pub(super) fn is_for(&self, cluster: &PublicationCluster, row: &RequestRow) -> bool {
         is_requested(&self.whole) && self.whole.is_of(cluster) && self.table() == row.table
     }
 

@@ -44,7 +44,9 @@ pub(super) fn of_object(object: &Requested) -> Reply {
     if object.is_abandoned() {
         return lost(&name);
     }
-    let Some(status) = &object.whole.status else { return created(name) };
+    let Some(status) = object.whole.status.as_ref().filter(crate::api::is_written) else {
+        return created(name);
+    };
     let condition = |kind: ConditionType| status.conditions.iter().find(|it| it.type_ == kind.as_str());
     let said =
         condition(ConditionType::Ready).map(|ready| ready.message.as_str()).filter(|it| !it.is_empty());

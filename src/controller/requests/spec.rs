@@ -1,7 +1,7 @@
 //! W-2: reads the `spec` column. The API server checks the rest when the object is created.
 
 use super::object::Requested;
-use crate::api::{AccessRule, Decode, ExtendedCluster, ExtendedPublication, ExtendedSet};
+use crate::api::{self, AccessRule, ClusterPublication, PublicationCluster, PublicationSet};
 use kube::runtime::reflector::ObjectRef;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::Finding;
@@ -23,7 +23,7 @@ pub(super) fn invalid(why: impl std::fmt::Display) -> Finding {
 impl Spec {
     pub(super) fn parse(
         text: &[u8],
-        cluster: &ObjectRef<ExtendedCluster>,
+        cluster: &ObjectRef<PublicationCluster>,
         name: &str,
     ) -> Result<Self, Finding> {
         let json =
@@ -45,8 +45,10 @@ impl Spec {
         let is_set = fields.contains_key("tables");
         let mut object = json!({"metadata": {"uid": name}, "spec": fields});
         let typed = match is_set {
-            true => ExtendedSet::decode(&object).map(|set| Requested::from(&set)),
-            false => ExtendedPublication::decode(&object).map(|publication| Arc::new(publication).into()),
+            true => api::decode::<PublicationSet>(&object).map(|set| Requested::from(&set)),
+            false => {
+                api::decode::<ClusterPublication>(&object).map(|publication| Arc::new(publication).into())
+            }
         };
         Ok(Self { typed: typed.map_err(invalid)?, json: object["spec"].take() })
     }
@@ -61,16 +63,14 @@ impl Spec {
 
     /// Whether the object has this spec, however the JSON was laid out.
     pub(super) fn is_that_of(&self, object: &Requested) -> bool {
-        let specs = |of: &Requested| {
-            of.tables.iter().map(|table| (table.spec.clone(), table.additions().clone())).collect::<Vec<_>>()
-        };
+        let specs = |of: &Requested| of.tables.iter().map(|table| table.spec.clone()).collect::<Vec<_>>();
         specs(&self.typed) == specs(object)
     }
 
     /// Every database must match this entry. `distributeBy` and `restore` stay in the database of their table.
     pub(super) fn check_databases(&self, rule: &AccessRule, table: &str) -> Result<(), Finding> {
         let mut databases = self.typed.tables.iter().flat_map(|table| {
-            let references = table.additions().references.iter().flatten();
+            let references = table.spec.references.iter().flatten();
             references.filter_map(|reference| reference.database.as_ref()).chain([&table.spec.database])
         });
         match databases.find(|database| !rule.databases.iter().any(|pattern| pattern.matches(database))) {

@@ -1,7 +1,7 @@
 //! W-1: creates the request tables on each replica, and knows on which replicas they can be used.
 
 use super::{Served, Table};
-use crate::api::ExtendedCluster;
+use crate::api::PublicationCluster;
 use crate::clickhouse::requests::RequestTables;
 use crate::clickhouse::sql::requests::PATH_PREFIX;
 use crate::cluster_access::credentials::connect;
@@ -93,7 +93,7 @@ pub(super) async fn maintain(served: &Served, member: usize) {
 }
 
 /// Has the cluster's controller show a new problem, or its end, in the message of `Ready`.
-pub(super) fn report(shared: &Shared, cluster: &ExtendedCluster, trouble: Option<Finding>) {
+pub(super) fn report(shared: &Shared, cluster: &PublicationCluster, trouble: Option<Finding>) {
     let uid = cluster.uid().unwrap_or_default();
     if shared.agenda.request_trouble.get(&uid) == trouble {
         return;

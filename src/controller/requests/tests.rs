@@ -5,7 +5,7 @@ use super::object::{Requested, name};
 use super::reply;
 use super::spec::Spec;
 use crate::api::set_tables::tests::set;
-use crate::api::{ExtendedCluster, ExtendedPublication, REQUEST_TABLE_LABEL};
+use crate::api::{ClusterPublication, PublicationCluster, REQUEST_TABLE_LABEL};
 use crate::clickhouse::requests::RequestRow;
 use crate::cluster_access::terms::terms;
 use k8s_openapi::jiff::Timestamp;
@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use std::sync::Arc;
 
 fn publication(name: &str, target: &str, status: &Value) -> Requested {
-    let object: ExtendedPublication = serde_json::from_value(json!({
+    let object: ClusterPublication = serde_json::from_value(json!({
         "metadata": {"name": name, "namespace": "shop", "labels": {REQUEST_TABLE_LABEL: "requests"}},
         "spec": {
             "clusterRef": {"name": "analytics"}, "database": "shop", "target": target,
@@ -66,7 +66,7 @@ fn a_reply_names_each_check_that_warned() {
 #[test]
 fn another_entry_gives_a_request_no_defaults_and_still_demands_its_approval() {
     let databases = json!([{"name": "shop"}]);
-    let cluster: ExtendedCluster = serde_json::from_value(json!({
+    let cluster: PublicationCluster = serde_json::from_value(json!({
         "metadata": {"name": "analytics"},
         "spec": {
             "clusterName": "main", "controlDatabase": "publication", "members": [], "auth": {"secretRef": {"name": "s"}},
@@ -77,7 +77,7 @@ fn another_entry_gives_a_request_no_defaults_and_still_demands_its_approval() {
         },
     }))
     .unwrap();
-    let entries: Vec<_> = cluster.additions().access.iter().collect();
+    let entries: Vec<_> = cluster.spec.access.iter().collect();
     let terms = terms(&publication("p", "orders", &Value::Null).whole, &cluster, &entries).unwrap();
     assert_eq!(terms.retention, Retention::asked(Some(5), None));
     assert_eq!((terms.checks.sql_user, terms.checks.approval), (None, ApprovalNeed::Always));
@@ -139,7 +139,7 @@ fn a_row_of_a_release_finds_its_object() {
 
 fn rows_find_their_objects(rows: &str, objects: &str) {
     let cluster = ObjectRef::new("analytics").within("platform");
-    let objects: Vec<Arc<ExtendedPublication>> =
+    let objects: Vec<Arc<ClusterPublication>> =
         objects.lines().map(|line| Arc::new(serde_json::from_str(line).unwrap())).collect();
     let mut compared = 0;
     for line in rows.lines() {

@@ -1,7 +1,7 @@
 //! Every `driftCheckSeconds`, compares the published targets with their records.
 
 use super::manages;
-use crate::api::{CERTIFY_PREFIX, ExtendedCluster, IGNORE_DRIFT_ANNOTATION, Word};
+use crate::api::{CERTIFY_PREFIX, IGNORE_DRIFT_ANNOTATION, PublicationCluster, Word};
 use crate::clickhouse::{Connection, records};
 use crate::cluster_access::credentials::connect;
 use crate::controller::agenda::Says;
@@ -37,8 +37,13 @@ impl Watch {
     }
 
     /// Checks the cluster if its time has come. `unready` says why its control table cannot be used.
-    pub(super) async fn run(&mut self, shared: &Shared, cluster: &ExtendedCluster, unready: Option<Finding>) {
-        let Some(seconds) = cluster.additions().drift_check_seconds else {
+    pub(super) async fn run(
+        &mut self,
+        shared: &Shared,
+        cluster: &PublicationCluster,
+        unready: Option<Finding>,
+    ) {
+        let Some(seconds) = cluster.spec.drift_check_seconds else {
             *self = Self { says: Says::Nothing, ..Self::default() };
             return;
         };
@@ -68,7 +73,7 @@ impl Watch {
         };
     }
 
-    async fn check(&mut self, shared: &Shared, cluster: &ExtendedCluster) -> Result<(), Finding> {
+    async fn check(&mut self, shared: &Shared, cluster: &PublicationCluster) -> Result<(), Finding> {
         let connection = connect(&shared.client, cluster).await?;
         self.read_changed_records(&connection).await?;
         let watched =
@@ -116,7 +121,7 @@ impl Watch {
     }
 }
 
-fn is_ignored(cluster: &ExtendedCluster, published: &Published) -> bool {
+fn is_ignored(cluster: &PublicationCluster, published: &Published) -> bool {
     let name = format!("{}.{}", published.database, published.target);
     let listed = cluster.annotations().get(IGNORE_DRIFT_ANNOTATION);
     published.target.starts_with(CERTIFY_PREFIX)
@@ -125,7 +130,7 @@ fn is_ignored(cluster: &ExtendedCluster, published: &Published) -> bool {
 
 /// The worst difference, with the first replica that has it and the number of the others.
 fn described(
-    cluster: &ExtendedCluster,
+    cluster: &PublicationCluster,
     published: &Published,
     differences: &[(ServerUuid, Difference)],
 ) -> Option<String> {

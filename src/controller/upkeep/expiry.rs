@@ -4,7 +4,7 @@
 
 use super::forgotten::Forgotten;
 use super::{manages, owner};
-use crate::api::{ExtendedCluster, REQUESTED_AT_ANNOTATION};
+use crate::api::{PublicationCluster, REQUESTED_AT_ANNOTATION};
 use crate::clickhouse::{Authority, Connection, DistributedDdl, MemberCatalog, records};
 use crate::cluster_access::credentials::{connect, deadlines};
 use crate::controller::aftermath;
@@ -128,7 +128,12 @@ impl Schedule {
     }
 
     /// Does what is due. It asks no server if nothing is.
-    pub(super) async fn run(&mut self, with: (&Shared, &Recorder), cluster: &ExtendedCluster, root: RootId) {
+    pub(super) async fn run(
+        &mut self,
+        with: (&Shared, &Recorder),
+        cluster: &PublicationCluster,
+        root: RootId,
+    ) {
         self.retry_if_asked(cluster);
         self.forgotten.note_servers(with.0, cluster);
         if std::mem::replace(&mut self.automatic, cluster.repairs_automatically()) != self.automatic {
@@ -150,7 +155,7 @@ impl Schedule {
         }
     }
 
-    fn retry_if_asked(&mut self, cluster: &ExtendedCluster) {
+    fn retry_if_asked(&mut self, cluster: &PublicationCluster) {
         let inputs =
             (cluster.metadata.generation, cluster.annotations().get(REQUESTED_AT_ANNOTATION).cloned());
         if self.inputs.replace(inputs.clone()).is_some_and(|before| before != inputs) {
@@ -167,7 +172,7 @@ impl Schedule {
     async fn work(
         &mut self,
         (shared, recorder): (&Shared, &Recorder),
-        cluster: &ExtendedCluster,
+        cluster: &PublicationCluster,
         root: RootId,
     ) -> Result<(), Finding> {
         let connection = Arc::new(connect(&shared.client, cluster).await?);
@@ -218,14 +223,14 @@ impl Schedule {
     }
 }
 
-fn is_due(cluster: &ExtendedCluster, (database, _): &Target, due: &Due) -> bool {
+fn is_due(cluster: &PublicationCluster, (database, _): &Target, due: &Due) -> bool {
     due.at_ms <= now().wall_ms && manages(cluster, database)
 }
 
 /// True if the record has given up a table that is still there.
 async fn pass(
     (shared, recorder): (&Shared, &Recorder),
-    (cluster, root): (&ExtendedCluster, RootId),
+    (cluster, root): (&PublicationCluster, RootId),
     connection: &Arc<Connection>,
     target: &Target,
     due: &mut Due,
@@ -280,7 +285,7 @@ async fn pass(
 
 fn request(
     shared: &Shared,
-    cluster: &ExtendedCluster,
+    cluster: &PublicationCluster,
     root: RootId,
     target: &Target,
     retry: bool,
@@ -288,7 +293,7 @@ fn request(
     let (database, target) = target.clone();
     let publications = shared.caches.tables();
     let wanted = (publications.iter())
-        .filter(|p| p.additions().restore.is_some() && p.is_of(cluster) && !p.is_finished())
+        .filter(|p| p.spec.restore.is_some() && p.is_of(cluster) && !p.is_finished())
         .filter(|p| p.spec.database == database && p.spec.target == target)
         .map(|p| p.spec.candidate.clone())
         .collect();

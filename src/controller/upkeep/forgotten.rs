@@ -2,7 +2,7 @@
 //! names the others in the cluster's status.
 
 use super::{manages, owner};
-use crate::api::ExtendedCluster;
+use crate::api::PublicationCluster;
 use crate::clickhouse::catalog::leftovers::retired;
 use crate::clickhouse::{Authority, Connection, MemberCatalog, records};
 use crate::cluster_access::credentials::deadlines;
@@ -42,7 +42,7 @@ impl Forgotten {
         self.due_ms = 0;
     }
 
-    pub(super) fn note_servers(&mut self, shared: &Shared, cluster: &ExtendedCluster) {
+    pub(super) fn note_servers(&mut self, shared: &Shared, cluster: &PublicationCluster) {
         let digest = cluster.status.as_ref().and_then(|status| status.inventory_digest.clone());
         let servers = (digest, shared.has_new_server.get(&cluster.uid().unwrap_or_default()));
         if self.servers != servers {
@@ -56,7 +56,7 @@ impl Forgotten {
         &mut self,
         shared: &Shared,
         connection: &Arc<Connection>,
-        cluster: &ExtendedCluster,
+        cluster: &PublicationCluster,
         root: RootId,
     ) {
         let (_, has_new_server) = self.servers;
@@ -81,7 +81,7 @@ impl Forgotten {
 async fn begin_to_drop(
     shared: &Shared,
     connection: &Arc<Connection>,
-    (cluster, root): (&ExtendedCluster, RootId),
+    (cluster, root): (&PublicationCluster, RootId),
     table: &Leftover,
 ) -> bool {
     let pruner = Pruner {
@@ -118,7 +118,7 @@ async fn begin_to_drop(
 
 async fn find(
     connection: &Connection,
-    cluster: &ExtendedCluster,
+    cluster: &PublicationCluster,
     root: RootId,
 ) -> Result<Vec<(Leftover, Finding)>, Finding> {
     let target_of = |(database, name): &Target| {

@@ -10,7 +10,7 @@ mod repair;
 
 use super::agenda::{Look, Says, Told};
 use super::shared::Shared;
-use crate::api::ExtendedCluster;
+use crate::api::PublicationCluster;
 use crate::cluster_access::root;
 use crate::kubernetes::events::{self, event};
 use expiry::Work;
@@ -90,7 +90,7 @@ fn put_back(entries: &mut HashMap<String, Entry>, uid: String, state: State) {
 fn idle(
     shared: &Shared,
     entries: &mut HashMap<String, Entry>,
-) -> Vec<(Arc<ExtendedCluster>, State, Vec<Look>)> {
+) -> Vec<(Arc<PublicationCluster>, State, Vec<Look>)> {
     let clusters = shared.caches.clusters.state();
     entries.retain(|uid, entry| {
         let exists = clusters.iter().any(|cluster| cluster.metadata.uid.as_ref() == Some(uid));
@@ -118,7 +118,7 @@ fn idle(
 async fn caught(
     shared: &Shared,
     recorder: &Recorder,
-    cluster: Arc<ExtendedCluster>,
+    cluster: Arc<PublicationCluster>,
     mut state: State,
     looks: Vec<Look>,
 ) -> (String, State) {
@@ -133,7 +133,7 @@ async fn caught(
 async fn round(
     shared: &Shared,
     recorder: &Recorder,
-    cluster: &ExtendedCluster,
+    cluster: &PublicationCluster,
     state: &mut State,
     looks: Vec<Look>,
 ) {
@@ -155,7 +155,7 @@ async fn round(
 }
 
 /// Has the cluster's controller write conditions that have changed, and adds an event for each that is true.
-async fn tell(shared: &Shared, recorder: &Recorder, cluster: &ExtendedCluster, told: Told) {
+async fn tell(shared: &Shared, recorder: &Recorder, cluster: &PublicationCluster, told: Told) {
     let uid = cluster.uid().unwrap_or_default();
     let before = shared.agenda.told.get(&uid);
     if told == before {
@@ -176,13 +176,13 @@ async fn tell(shared: &Shared, recorder: &Recorder, cluster: &ExtendedCluster, t
     }
 }
 
-async fn warn(recorder: &Recorder, cluster: &ExtendedCluster, reason: &str, message: &str) {
+async fn warn(recorder: &Recorder, cluster: &PublicationCluster, reason: &str, message: &str) {
     let event = event(EventType::Warning, reason, "Observe", message);
     events::record(recorder, &cluster.object_ref(&()), event).await;
 }
 
 /// Whom a record names while a move holds it.
-pub(super) fn owner(shared: &Shared, cluster: &ExtendedCluster) -> Owner {
+pub(super) fn owner(shared: &Shared, cluster: &PublicationCluster) -> Owner {
     Owner {
         kube_uid: shared.kube_uid.clone(),
         namespace: cluster.namespace().unwrap_or_default(),
@@ -193,6 +193,6 @@ pub(super) fn owner(shared: &Shared, cluster: &ExtendedCluster) -> Owner {
 }
 
 /// Whether an entry of `spec.access` names the database. The operator has no rights in any other.
-fn manages(cluster: &ExtendedCluster, database: &str) -> bool {
+fn manages(cluster: &PublicationCluster, database: &str) -> bool {
     cluster.spec.access.iter().flat_map(|rule| &rule.databases).any(|pattern| pattern.matches(database))
 }

@@ -1,6 +1,6 @@
 //! reports what the upkeep has done for a publication whose object is gone, on the PublicationCluster and in the receipt.
 
-use crate::api::ExtendedCluster;
+use crate::api::PublicationCluster;
 use crate::controller::agenda::Target;
 use crate::controller::repairs::announce;
 use crate::controller::shared::Shared;
@@ -10,7 +10,7 @@ use publication_protocol::driver::upkeep::Outcome;
 
 pub(super) async fn report(
     (shared, recorder): (&Shared, &Recorder),
-    cluster: &ExtendedCluster,
+    cluster: &PublicationCluster,
     (database, table): &Target,
     outcome: &Outcome,
 ) {

@@ -1,6 +1,6 @@
 //! What a PublicationVerdict asks for, from its own fields. What is wrong with them never gets better.
 
-use crate::api::{AddedDecision, ExtendedVerdict};
+use crate::api::{self, PublicationVerdict};
 use publication_protocol::driver::verdict::decision;
 use publication_protocol::record::Direction;
 use publication_protocol::types::canonical::Digest;
@@ -33,7 +33,7 @@ pub(super) struct Named {
     pub(super) evidence: Digest,
 }
 
-pub(super) fn asked(object: &ExtendedVerdict) -> Result<Asked, Finding> {
+pub(super) fn asked(object: &PublicationVerdict) -> Result<Asked, Finding> {
     let spec = &object.spec;
     let evidence = digest(&spec.evidence_digest, "evidenceDigest")?;
     let inventory =
@@ -49,13 +49,13 @@ pub(super) fn asked(object: &ExtendedVerdict) -> Result<Asked, Finding> {
             "NameCleared needs name, and Rebound needs inventoryDigest; no other decision takes these fields",
         )
     };
-    match object.decision() {
-        Err(_) if spec.name.is_some() || inventory.is_some() => Err(misplaced()),
-        Err(AddedDecision::Finish) => Ok(Asked::Repair(named()?, Direction::Finish)),
-        Err(AddedDecision::Revert) => Ok(Asked::Repair(named()?, Direction::Revert)),
-        Err(AddedDecision::PlacementFinalized) => Ok(Asked::Finalize(named()?)),
-        Err(AddedDecision::AllowUnreachable) => Ok(Asked::Excuse(named()?)),
-        Ok(word) => match decision(word.into(), spec.name.as_deref(), inventory).ok_or_else(misplaced)? {
+    let plain = || if spec.name.is_none() && inventory.is_none() { named() } else { Err(misplaced()) };
+    match spec.decision {
+        api::Decision::Finish => Ok(Asked::Repair(plain()?, Direction::Finish)),
+        api::Decision::Revert => Ok(Asked::Repair(plain()?, Direction::Revert)),
+        api::Decision::PlacementFinalized => Ok(Asked::Finalize(plain()?)),
+        api::Decision::AllowUnreachable => Ok(Asked::Excuse(plain()?)),
+        word => match decision(word.into(), spec.name.as_deref(), inventory).ok_or_else(misplaced)? {
             Decision::Rebound(inventory)
                 if [&spec.database, &spec.target, &spec.operation_id] == [&None; 3] =>
             {
@@ -80,7 +80,7 @@ pub(super) mod tests {
     use super::*;
     use serde_json::{Value, json};
 
-    pub(in crate::controller::verdict) fn verdict(change: &Value) -> ExtendedVerdict {
+    pub(in crate::controller::verdict) fn verdict(change: &Value) -> PublicationVerdict {
         let mut spec = json!({
             "clusterRef": {"name": "analytics"}, "database": "shop", "target": "orders",
             "operationId": "a".repeat(64), "decision": "NotApplied", "evidenceDigest": "b".repeat(64), "reason": "r",

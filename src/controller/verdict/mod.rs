@@ -7,7 +7,7 @@ pub(crate) mod reconcile;
 use super::per_object::PerObject;
 use super::running::{CONCURRENCY, Stop, run_controller};
 use super::shared::Shared;
-use crate::api::ExtendedVerdict;
+use crate::api::PublicationVerdict;
 use crate::kubernetes::undecodable::Undecodable;
 use crate::kubernetes::watch::{changes, intent_hash};
 use kube::runtime::Controller;
@@ -23,7 +23,7 @@ pub(crate) struct Context {
     remembered: PerObject<Memory>,
 }
 
-pub(super) async fn run(shared: &Arc<Shared>, writer: Writer<ExtendedVerdict>, stop: Stop) {
+pub(super) async fn run(shared: &Arc<Shared>, writer: Writer<PublicationVerdict>, stop: Stop) {
     let (at, undecodable) = ((&shared.client, &shared.scope), Undecodable::new(&shared.client));
     let stream = changes(at, writer, undecodable, shared.caches.ready.caches(), |it| intent_hash(it, None));
     let controller = Controller::for_stream(stream, shared.caches.verdicts.clone())

@@ -5,8 +5,7 @@ use super::Context;
 use super::asked::{Asked, Named, asked};
 use super::rebound::{Objections, objections};
 use crate::api::{
-    ClusterPublication, ConditionType, ExtendedVerdict, PublicationCluster, PublicationVerdict,
-    PublicationVerdictStatus, Word,
+    ClusterPublication, ConditionType, PublicationCluster, PublicationVerdict, PublicationVerdictStatus, Word,
 };
 use crate::clickhouse::{Authority, DistributedDdl, MemberCatalog, MemberProcesses};
 use crate::cluster_access::credentials::{connect, deadlines};
@@ -56,12 +55,12 @@ impl From<Outcome> for Judged {
 }
 
 /// Reconciles one object.
-pub(crate) async fn reconcile(object: Arc<ExtendedVerdict>, ctx: Arc<Context>) -> kube::Result<Action> {
+pub(crate) async fn reconcile(object: Arc<PublicationVerdict>, ctx: Arc<Context>) -> kube::Result<Action> {
     let span = log::verdict(&object);
     reconciled(object, ctx).inspect_err(log::failed).instrument(span).await
 }
 
-async fn reconciled(object: Arc<ExtendedVerdict>, ctx: Arc<Context>) -> kube::Result<Action> {
+async fn reconciled(object: Arc<PublicationVerdict>, ctx: Arc<Context>) -> kube::Result<Action> {
     // An empty cache would say that there is no such cluster, and nobody to wake.
     let Shared { client, caches, .. } = ctx.shared.as_ref();
     if !caches.ready.is_ready() || caches.written.is_ahead_of(object.as_ref()) {

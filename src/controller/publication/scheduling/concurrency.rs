@@ -1,6 +1,6 @@
 //! Limits the reconciles that run on one PublicationCluster, so that replicas that do not answer delay no other cluster.
 
-use crate::api::{ExtendedCluster, ExtendedPublication};
+use crate::api::{ClusterPublication, PublicationCluster};
 use kube::runtime::reflector::ObjectRef;
 use parking_lot::Mutex;
 use std::collections::{HashMap, VecDeque};
@@ -10,8 +10,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 /// One pass is a handful of small queries to each member.
 const OF_ONE_CLUSTER: usize = 8;
 
-type Cluster = ObjectRef<ExtendedCluster>;
-type Publication = ObjectRef<ExtendedPublication>;
+type Cluster = ObjectRef<PublicationCluster>;
+type Publication = ObjectRef<ClusterPublication>;
 
 #[derive(Debug)]
 struct Places {

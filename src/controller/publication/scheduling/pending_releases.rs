@@ -1,7 +1,7 @@
 //! C-10: a slot that is PREPARED for an object that has ended. The write was lost, came late, and took the slot when the deadline
 //! had ended the object. Whoever waits for the slot finds it; the object's own pass releases it, as it would have done.
 
-use crate::api::ExtendedPublication;
+use crate::api::ClusterPublication;
 use crate::controller::shared::Wakeups;
 use kube::ResourceExt;
 use parking_lot::Mutex;
@@ -20,7 +20,7 @@ impl PendingReleases {
     }
 
     /// This object, as a live GET shows it, holds a PREPARED slot: it is woken if it has ended.
-    pub(crate) fn found(&self, object: &ExtendedPublication) {
+    pub(crate) fn found(&self, object: &ClusterPublication) {
         if object.is_finished() {
             self.uids.lock().extend(object.uid());
             self.wake.publication(object);
@@ -28,7 +28,7 @@ impl PendingReleases {
     }
 
     /// Whether the slot was left to this object; told once.
-    pub(crate) fn take(&self, object: &ExtendedPublication) -> bool {
+    pub(crate) fn take(&self, object: &ClusterPublication) -> bool {
         object.metadata.uid.as_ref().is_some_and(|uid| self.uids.lock().remove(uid))
     }
 }

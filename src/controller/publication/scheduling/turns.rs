@@ -1,6 +1,6 @@
 //! Whose turn it is among the publications of one target: the oldest that could go goes first. The caches alone tell.
 
-use crate::api::{ConditionType, ExtendedPublication, PublicationCluster};
+use crate::api::{ClusterPublication, ConditionType, PublicationCluster};
 use crate::cluster_access::created_ms;
 use crate::controller::publication::Context;
 use crate::controller::publication::status::stages;
@@ -20,13 +20,13 @@ pub(crate) struct JustEnded(Mutex<HashSet<String>>);
 
 impl JustEnded {
     /// The cache shows its end by now.
-    pub(crate) fn forget(&self, object: &ExtendedPublication) {
+    pub(crate) fn forget(&self, object: &ClusterPublication) {
         self.0.lock().remove(&object.uid().unwrap_or_default());
     }
 }
 
 /// The object of the same target that goes first: by creation time, then by name.
-pub(crate) fn behind(ctx: &Context, object: &ExtendedPublication) -> Option<String> {
+pub(crate) fn behind(ctx: &Context, object: &ClusterPublication) -> Option<String> {
     let now_ms = now().wall_ms;
     let is_new =
         |since_ms: u64| now_ms < since_ms.max(ctx.shared.caches.since_ms).saturating_add(UNSEEN_MS_MAX);
@@ -36,11 +36,11 @@ pub(crate) fn behind(ctx: &Context, object: &ExtendedPublication) -> Option<Stri
         .clusters
         .get(&object.cluster_ref())
         .is_some_and(|cluster| returns(&cluster, is_new));
-    let put_off_ms = |object: &ExtendedPublication| ctx.put_off_ms.get(&object.uid().unwrap_or_default());
+    let put_off_ms = |object: &ClusterPublication| ctx.put_off_ms.get(&object.uid().unwrap_or_default());
     let line = Line { is_new: &is_new, put_off_ms: &put_off_ms, returns };
     let mut others = ctx.shared.caches.publications.state();
     // Y-3: a rebuild goes first, whatever its age.
-    if object.additions().rebuild.is_some() {
+    if object.spec.rebuild.is_some() {
         return None;
     }
     if let Some(rebuild) = others.iter().find(|other| other.is_rebuilding() && other.has_target_of(object)) {
@@ -72,18 +72,18 @@ struct Line<'a> {
     /// Whether what happened at this time may not have been looked at yet.
     is_new: &'a dyn Fn(u64) -> bool,
     /// When the concurrency limit last put off the object's reconcile, or 0.
-    put_off_ms: &'a dyn Fn(&ExtendedPublication) -> u64,
+    put_off_ms: &'a dyn Fn(&ClusterPublication) -> u64,
     /// See [`returns`].
     returns: bool,
 }
 
 fn first_before(
-    object: &ExtendedPublication,
-    all: &[Arc<ExtendedPublication>],
+    object: &ClusterPublication,
+    all: &[Arc<ClusterPublication>],
     ended: &JustEnded,
     line: &Line<'_>,
 ) -> Option<String> {
-    let place = |o: &ExtendedPublication| (created_ms(o), o.namespace().unwrap_or_default(), o.name_any());
+    let place = |o: &ClusterPublication| (created_ms(o), o.namespace().unwrap_or_default(), o.name_any());
     let own = place(object);
     let ended = ended.0.lock();
     let before = all
@@ -98,7 +98,7 @@ fn first_before(
 impl Line<'_> {
     /// What is deleted begins nothing any more, however long somebody else's finalizer keeps it; nor does what never gets a
     /// status, because the API server would not store it.
-    fn has(&self, object: &ExtendedPublication) -> bool {
+    fn has(&self, object: &ClusterPublication) -> bool {
         object.metadata.deletion_timestamp.is_none()
             && match &object.status {
                 None => (self.is_new)(created_ms(object).max((self.put_off_ms)(object))),
@@ -108,10 +108,10 @@ impl Line<'_> {
 }
 
 /// It has ended: objects that waited for it are looked at now.
-pub(crate) fn wake_next(object: &ExtendedPublication, ctx: &Context) {
+pub(crate) fn wake_next(object: &ClusterPublication, ctx: &Context) {
     ctx.just_ended.0.lock().extend(object.uid());
     let waiting =
-        |o: &Arc<ExtendedPublication>| o.uid() != object.uid() && !o.is_finished() && o.has_target_of(object);
+        |o: &Arc<ClusterPublication>| o.uid() != object.uid() && !o.is_finished() && o.has_target_of(object);
     for other in ctx.shared.caches.tables().iter().filter(|o| waiting(o)) {
         ctx.shared.wake.publication(other);
     }
@@ -122,7 +122,7 @@ mod tests {
     use super::*;
     use serde_json::{Value, json};
 
-    fn publication(name: &str, second: u8, change: &Value) -> Arc<ExtendedPublication> {
+    fn publication(name: &str, second: u8, change: &Value) -> Arc<ClusterPublication> {
         let mut object = json!({
             "apiVersion": "clickhouse.dpone.dev/v1alpha1", "kind": "ClusterPublication",
             "metadata": {
@@ -158,7 +158,7 @@ mod tests {
         let all = [publication("a", 1, &none), publication("b", 2, &none), publication("c", 3, &none)];
         let ended = JustEnded::default();
         let line = Line { is_new: &|_| true, put_off_ms: &|_| 0, returns: false };
-        let before = |at: usize, all: &[Arc<ExtendedPublication>]| first_before(&all[at], all, &ended, &line);
+        let before = |at: usize, all: &[Arc<ClusterPublication>]| first_before(&all[at], all, &ended, &line);
         assert_eq!(
             [0, 1, 2].map(|at| before(at, &all)),
             [None, Some("shop/a".into()), Some("shop/a".into())]

@@ -10,7 +10,7 @@ use super::reconcile::{Subject, by_stage};
 use super::resolve::Resolved;
 use super::scheduling::turns::wake_next;
 use super::{Context, log};
-use crate::api::{ExtendedPublication, ExtendedSet};
+use crate::api::{ClusterPublication, PublicationSet};
 use crate::environment::{System, now};
 use crate::kubernetes::writes::Version;
 use futures::TryFutureExt;
@@ -25,8 +25,8 @@ use tracing::{Instrument, error_span};
 
 /// The input of one reconcile.
 struct SetInput {
-    object: Arc<ExtendedSet>,
-    /// See [`ExtendedSet::as_whole`].
+    object: Arc<PublicationSet>,
+    /// See [`PublicationSet::as_whole`].
     whole: Input,
     tables: Vec<Input>,
     /// The version of the object that every write of this reconcile goes over.
@@ -34,10 +34,9 @@ struct SetInput {
 }
 
 impl SetInput {
-    fn new(object: Arc<ExtendedSet>, ctx: &Context) -> Self {
+    fn new(object: Arc<PublicationSet>, ctx: &Context) -> Self {
         let (written, now_ms) = (&ctx.shared.caches.written, now().wall_ms);
-        let input =
-            |view: ExtendedPublication| Input::new(Arc::new(view), written, now_ms).among(&ctx.shared);
+        let input = |view: ClusterPublication| Input::new(Arc::new(view), written, now_ms).among(&ctx.shared);
         let mut tables: Vec<Input> = object.tables().into_iter().map(input).collect();
         let mut whole = input(object.as_whole());
         // S-4: one witness stands for every table. Neither lost access nor a deleted cluster stops the set half way.
@@ -50,9 +49,9 @@ impl SetInput {
 }
 
 impl Subject for SetInput {
-    type Stored = ExtendedSet;
+    type Stored = PublicationSet;
 
-    fn stored(&self) -> (&ExtendedSet, &Version) {
+    fn stored(&self) -> (&PublicationSet, &Version) {
         (&self.object, &self.version)
     }
 
@@ -85,7 +84,7 @@ impl Subject for SetInput {
 }
 
 /// Reconciles one PublicationSet.
-pub(crate) async fn reconcile(object: Arc<ExtendedSet>, ctx: Arc<Context>) -> kube::Result<Action> {
+pub(crate) async fn reconcile(object: Arc<PublicationSet>, ctx: Arc<Context>) -> kube::Result<Action> {
     let (namespace, name, caches) = (object.namespace(), object.name_any(), &ctx.shared.caches);
     if !caches.ready.is_ready() || caches.written.is_ahead_of(object.as_ref()) {
         return Ok(caches.retry());
@@ -97,11 +96,11 @@ pub(crate) async fn reconcile(object: Arc<ExtendedSet>, ctx: Arc<Context>) -> ku
 
 /// B-6: ends the set of a table whose records the platform gave up.
 pub(super) async fn end_lost(
-    table: &ExtendedPublication,
+    table: &ClusterPublication,
     ctx: &Context,
     finding: Finding,
 ) -> kube::Result<()> {
-    let api: Api<ExtendedSet> =
+    let api: Api<PublicationSet> =
         Api::namespaced(ctx.shared.client.clone(), &table.namespace().unwrap_or_default());
     let object = api.get(&table.name_any()).await?;
     if object.is_finished() {

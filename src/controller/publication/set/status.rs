@@ -1,7 +1,7 @@
 //! Status of a PublicationSet: each table's row is that of a publication, and the conditions sum them up. It decides nothing.
 
 use crate::api::{
-    ClusterPublicationStatus, ConditionType, ExtendedSet, Outcome, PublicationSetStatus, SetTableStatus,
+    ClusterPublicationStatus, ConditionType, Outcome, PublicationSet, PublicationSetStatus, SetTableStatus,
     Word, is_true,
 };
 use crate::controller::publication::status::{self, Facts};
@@ -30,7 +30,7 @@ const PLAIN: [Word; 3] = [Word::Admitted, Word::Published, Word::Progressing];
 
 /// The whole new status. `tables` are in the order of the spec.
 pub(crate) fn project(
-    set: &ExtendedSet,
+    set: &PublicationSet,
     whole: &Facts<'_>,
     tables: &[Facts<'_>],
     approval_digest: Option<Digest>,
@@ -66,7 +66,7 @@ pub(crate) fn project(
 
 /// What the status shows before the set commits (C-14). The first table's row has the version of its record.
 pub(super) fn witness(
-    set: &ExtendedSet,
+    set: &PublicationSet,
     (operation, root, version): (&str, RootId, u64),
     now: &Time,
 ) -> PublicationSetStatus {
@@ -83,7 +83,7 @@ pub(super) fn witness(
 }
 
 /// The rows as they are, one for each table of the spec.
-fn rows(set: &ExtendedSet) -> Vec<SetTableStatus> {
+fn rows(set: &PublicationSet) -> Vec<SetTableStatus> {
     let shown = |at: usize| Some(set.status.as_ref()?.tables.get(at)?.status.clone());
     let tables = set.spec.tables.iter().enumerate();
     tables

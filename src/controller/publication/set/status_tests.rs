@@ -16,7 +16,7 @@ fn holding(phase: Phase, end: End, state: &MemberState) -> Report {
     Report { slot: Some(Slot { record, version: 7 }), states, ..Report::of_nothing(end, vec![]) }
 }
 
-fn after(object: &ExtendedSet, whole: &Report, tables: [&Report; 2]) -> PublicationSetStatus {
+fn after(object: &PublicationSet, whole: &Report, tables: [&Report; 2]) -> PublicationSetStatus {
     let facts = |report| Facts { uid: None, ..Facts::of(report) };
     project(object, &facts(whole), &tables.map(facts), None, &status::time(1))
 }

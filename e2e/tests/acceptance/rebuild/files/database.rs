@@ -7,7 +7,7 @@ use publication_e2e::Result;
 use publication_e2e::error::Context;
 use publication_e2e::manifests::publication_cluster;
 use publication_e2e::proxy::FaultProxy;
-use publication_operator::api::ExtendedCluster;
+use publication_operator::api::PublicationCluster;
 use publication_operator::cli::grants::{self, Extras};
 use publication_operator::controller::StandaloneRebuild;
 use serde_json::json;
@@ -30,7 +30,7 @@ pub struct Database<'a> {
     server: &'a Server,
     pub name: String,
     pub proxy: FaultProxy,
-    cluster: ExtendedCluster,
+    cluster: PublicationCluster,
     /// What the last `settings` step has added.
     pub settings: BTreeMap<String, String>,
     /// The value of `{n}`.
@@ -47,7 +47,8 @@ impl<'a> Database<'a> {
         cluster["spec"]["access"][0]["databases"] = json!([{"name": name}]);
         cluster["spec"]["accept"]["dependents"] = json!(["MaterializedView"]);
         cluster["status"]["facadeRoot"] = json!(server.root.to_string());
-        let cluster: ExtendedCluster = serde_json::from_value(cluster).context("the PublicationCluster")?;
+        let cluster: PublicationCluster =
+            serde_json::from_value(cluster).context("the PublicationCluster")?;
 
         let (operator, rebuilder) = (format!("{name}_operator"), format!("{name}_rebuilder"));
         member.sql(&format!("CREATE DATABASE {name}")).await?;
