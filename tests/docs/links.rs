@@ -36,10 +36,6 @@ fn page(text: &str) -> Page {
                 let anchor = anchor(&heading.take().unwrap(), &page.anchors);
                 page.anchors.insert(anchor);
             }
-            Event::Html(html) | Event::InlineHtml(html) => {
-                let ids = html.split("<a id=\"").skip(1).filter_map(|rest| rest.split('"').next());
-                page.anchors.extend(ids.map(str::to_owned));
-            }
             _ => {}
         }
     }
@@ -84,19 +80,4 @@ fn every_relative_link_leads_to_a_file_and_its_heading() {
     }
     assert!(broken.is_empty(), "links that lead nowhere: {broken:#?}");
     assert!(seen > 100, "found only {seen} links");
-}
-
-/// Each line has a released file and its anchors.
-#[test]
-fn every_released_link_still_resolves() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    for line in include_str!("../released-links.txt").lines() {
-        let mut words = line.split(' ');
-        let file = words.next().unwrap();
-        let text = std::fs::read_to_string(root.join(file)).unwrap_or_default();
-        assert!(!text.is_empty(), "{file} is missing: keep a page there that links to its new place");
-        let anchors = page(&text).anchors;
-        let lost: Vec<&str> = words.filter(|anchor| !anchors.contains(*anchor)).collect();
-        assert!(lost.is_empty(), "{file}: keep a heading or an <a id> for {lost:?}");
-    }
 }

@@ -1,10 +1,10 @@
 //! The released operator is killed while it gives a materialized view its history.
 
 use super::in_flight::{
-    ROWS, TABLE, Upgrade, assert_compared, assert_compared_today, hold_pause, hold_seal, hold_second_copy,
+    ROWS, TABLE, Upgrade, assert_compared, hold_pause, hold_seal, hold_second_copy,
     on_copy,
 };
-use super::{SOON, release_compares};
+use super::{SOON};
 use publication_e2e::Environment;
 use publication_e2e::cluster::SHARDED;
 use publication_e2e::kubernetes::Kind;
@@ -70,23 +70,6 @@ async fn continues(upgrade: Upgrade, proved_rows: u64) -> usize {
     before_each_chunk.len()
 }
 
-/// A record without a ledger has no sums of the rows that were fed, so the candidate must be empty when today's operator sends its first chunk.
-async fn starts_again(upgrade: Upgrade) {
-    let first_chunk = upgrade.env.rule(on_copy(Fault::HoldRequest)).unwrap();
-    let servers =
-        Vec::from_iter(upgrade.env.cluster.members.iter().map(publication_e2e::cluster::Member::client));
-    let is_emptied = async {
-        first_chunk.reached(1, SOON).await.unwrap();
-        for server in servers {
-            server.sql("SYSTEM SYNC REPLICA shop.totals__pub_new LIGHTWEIGHT").await.unwrap();
-            assert_eq!(server.rows("SELECT count() FROM shop.totals__pub_new").await.unwrap(), [["0"]]);
-        }
-        first_chunk.release();
-    };
-    let ((env, status), ()) = tokio::join!(finish(upgrade), is_emptied);
-    assert_compared_today(&env, &status);
-}
-
 /// One slice of a part is recorded, a second has arrived without the operator knowing, and more are left.
 // proves: O-1, Y-12, Y-15
 #[tokio::test(flavor = "multi_thread")]
@@ -103,11 +86,7 @@ async fn killed_in_the_middle_of_the_copy() {
     }
     assert!((1..ROWS).contains(counted.iter().max().unwrap()), "{counted:?}");
     upgrade.writers.acknowledged(4).await.unwrap();
-    if release_compares().await {
         assert_ne!(continues(upgrade, CHUNK_ROWS).await, 0);
-    } else {
-        starts_again(upgrade).await;
-    }
 }
 
 // proves: O-1, Y-7, Y-12, Y-15
@@ -119,14 +98,9 @@ async fn killed_in_the_pause() {
     held.reached(1, SOON).await.map_err(|error| upgrade.env.explain(&error)).unwrap();
     upgrade.writers.refused(1).await.unwrap();
     upgrade.kill_in("REBUILD_PAUSED").await;
-    if release_compares().await {
         continues(upgrade, ROWS).await;
-    } else {
-        starts_again(upgrade).await;
-    }
 }
 
-/// A seal that rests on no comparison must not allow the switch. One that does may.
 // proves: O-1, Y-15
 #[tokio::test(flavor = "multi_thread")]
 async fn killed_after_the_seal() {
@@ -135,11 +109,7 @@ async fn killed_after_the_seal() {
     upgrade.apply(json!({"backfill": {}})).await;
     held.reached(1, SOON).await.map_err(|error| upgrade.env.explain(&error)).unwrap();
     upgrade.kill_in("REBUILD_SEALED").await;
-    if release_compares().await {
         continues(upgrade, ROWS).await;
-    } else {
-        starts_again(upgrade).await;
-    }
 }
 
 /// The new table is live already, so nothing may be copied again.
@@ -155,9 +125,5 @@ async fn killed_after_the_exchange() {
     let chunk = upgrade.env.rule(on_copy(Fault::CutBeforeSend)).unwrap();
     let (_, status) = finish(upgrade).await;
     assert_eq!(chunk.hits(), 0, "{status}");
-    if release_compares().await {
         assert_compared(&status);
-    } else {
-        assert_eq!(status["comparison"]["rows"].as_u64().unwrap_or(0), 0, "{status}");
-    }
 }

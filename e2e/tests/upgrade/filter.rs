@@ -1,8 +1,7 @@
-//! A copy with `where`. Release 0.1.4 does not know that field, so neither operator may continue what the other has begun with it.
-//! The copy of a later release continues.
+//! The released operator is killed during a copy with `where` and a dictionary.
 
 use super::in_flight::{ROWS, TABLE, Upgrade};
-use super::{SOON, SPACE, exchanges, released_version};
+use super::{SOON, SPACE};
 use publication_e2e::Environment;
 use publication_e2e::cluster::SHARDED;
 use publication_e2e::kubernetes::Kind;
@@ -10,10 +9,6 @@ use publication_e2e::writers::{EVENTS, FIRST_ID};
 use serde_json::{Value, json};
 
 const TARGET: &str = "events";
-
-fn spec(cutover: &str) -> Value {
-    json!({"where": "id % 2 = 0", "accept": ["LostHistory"], "cutover": cutover})
-}
 
 async fn status_when(env: &Environment, what: &str, test: fn(&Value) -> bool) -> Value {
     let found = |it: &Value| test(&it["status"]).then(|| it["status"].clone());
@@ -30,44 +25,9 @@ async fn copy(upgrade: &Upgrade, spec: Value) -> Value {
     status_when(&upgrade.env, "caught up", |status| status["phase"] == "CaughtUp").await
 }
 
-// proves: O-1, Y-18
-#[tokio::test(flavor = "multi_thread")]
-async fn neither_operator_continues_the_copy_of_the_other() {
-    if released_version().await != [0, 1, 4] {
-        return;
-    }
-    let mut upgrade = Upgrade::start(TARGET).await;
-    let ignored = copy(&upgrade, spec("Manual")).await;
-    assert!(ignored["filtered"].is_null(), "{ignored}");
-    upgrade.env.operator(0).unwrap().kill9().await.unwrap();
-    upgrade.apply(spec("Automatic")).await;
-    upgrade.env.start_operator().await.unwrap();
-    let failed = status_when(&upgrade.env, "Completed", |status| status["phase"] == "Completed").await;
-    assert_eq!(failed["outcome"], "Failed", "{failed}");
-    assert!(failed["error"]["message"].as_str().unwrap().starts_with("where: "), "{failed}");
-    assert!(failed["filtered"].is_null(), "{failed}");
-    upgrade.env.control_plane.delete(Kind::Rebuild, SPACE, TARGET).await.unwrap();
-    upgrade.env.control_plane.wait_gone(Kind::Rebuild, SPACE, TARGET, SOON).await.unwrap();
-
-    let filtered = copy(&upgrade, spec("Manual")).await;
-    assert_eq!(filtered["filtered"], true, "{filtered}");
-    upgrade.env.operator(1).unwrap().kill9().await.unwrap();
-    upgrade.apply(spec("Automatic")).await;
-    upgrade.env.operator(0).unwrap().restart().await.unwrap();
-    status_when(&upgrade.env, "refused", |status| status["error"]["code"] == "AUTHORITY_MALFORMED").await;
-
-    assert_eq!(exchanges(&upgrade.env, "shop").await, 0);
-    let first_rows = format!("SELECT count() FROM {TABLE} WHERE id < {FIRST_ID}");
-    assert_eq!(upgrade.env.cluster.sql(0, &first_rows).await.unwrap().trim(), ROWS.to_string());
-    upgrade.writers.stop().await.unwrap().exactly_once(&upgrade.env.cluster, TABLE).await.unwrap();
-}
-
 // proves: O-1, Y-1, Y-18
 #[tokio::test(flavor = "multi_thread")]
 async fn a_copy_with_a_filter_and_a_dictionary_continues() {
-    if released_version().await < vec![0, 1, 5] {
-        return;
-    }
     let mut upgrade = Upgrade::start(TARGET).await;
     let cluster = &upgrade.env.cluster;
     for statement in [

@@ -31,18 +31,6 @@ fn released_format() -> u64 {
     std::env::var("RELEASED_FORMAT").expect("RELEASED_FORMAT is 1 or 2").parse().unwrap()
 }
 
-/// Since 0.1.4, a release compares the tables before it seals them, and keeps a ledger of a backfill's chunks.
-async fn release_compares() -> bool {
-    released_version().await >= vec![0, 1, 4]
-}
-
-async fn released_version() -> Vec<u32> {
-    let mut program = tokio::process::Command::new(paths::released_operator().unwrap());
-    let printed = paths::output(program.arg("--version"), None).await.unwrap();
-    let version = printed.split_whitespace().last().unwrap();
-    version.split('.').map(|number| number.parse().unwrap()).collect()
-}
-
 fn publication(database: &str) -> Publication {
     Publication::new(SPACE, &database.replace('_', "-"), database, TARGET, 5)
 }

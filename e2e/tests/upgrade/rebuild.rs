@@ -3,7 +3,7 @@
 use super::in_flight::{
     ROWS, Upgrade, assert_compared, assert_compared_today, hold_pause, hold_seal, hold_second_copy,
 };
-use super::{SOON, SPACE, release_compares};
+use super::{SOON, SPACE};
 use publication_e2e::Environment;
 use publication_e2e::cluster::SHARDED;
 use publication_e2e::kubernetes::Kind;
@@ -81,7 +81,6 @@ async fn killed_in_the_pause() {
     finish(upgrade).await;
 }
 
-/// A seal that rests on no comparison must not allow the switch. One that does may.
 // proves: O-1, Y-15
 #[tokio::test(flavor = "multi_thread")]
 async fn killed_after_the_seal() {
@@ -90,11 +89,7 @@ async fn killed_after_the_seal() {
     upgrade.apply(spec("Automatic", FAST)).await;
     held.reached(1, SOON).await.map_err(|error| upgrade.env.explain(&error)).unwrap();
     upgrade.kill_in("REBUILD_SEALED").await;
-    if release_compares().await {
         let (env, status) = upgrade.finish().await;
         assert_compared(&status);
         assert_has_the_new_key(&env).await;
-    } else {
-        finish(upgrade).await;
-    }
 }

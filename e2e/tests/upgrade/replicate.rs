@@ -1,7 +1,7 @@
-//! The released operator is killed while it unites plain copies. `replicate` exists since release 0.1.6.
+//! The released operator is killed while it unites plain copies.
 
 use super::in_flight::{ROWS, Upgrade, assert_compared_today, on_copy};
-use super::{SOON, released_version};
+use super::{SOON};
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM};
 use publication_e2e::proxy::Fault;
 use publication_e2e::{Environment, paths};
@@ -23,9 +23,6 @@ async fn grant_replicate(env: &Environment) {
 // proves: O-1, Y-21
 #[tokio::test(flavor = "multi_thread")]
 async fn killed_in_the_middle_of_the_copy() {
-    if released_version().await < vec![0, 1, 6] {
-        return;
-    }
     let mut upgrade = Upgrade::start_with_copies("events").await;
     grant_replicate(&upgrade.env).await;
     let held = upgrade.env.rule(on_copy(Fault::HoldAnswer).nth(3)).unwrap();
