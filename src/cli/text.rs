@@ -1,5 +1,6 @@
 //! Text files as editors save them: UTF-8 with or without a byte order mark, or UTF-16 with one.
 
+use encoding_rs_io::DecodeReaderBytesBuilder;
 use std::io::{Error, ErrorKind, Read, Result};
 use std::path::Path;
 
@@ -17,23 +18,17 @@ pub(super) fn read(path: &Path) -> Result<String> {
 
 /// Fails with the number of the first line that cannot be read. An encoding is never guessed.
 fn decode(bytes: &[u8]) -> std::result::Result<String, usize> {
-    let utf16 = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
-        // Half a unit at the end reads as NUL.
-        let units = rest.chunks(2).map(|pair| pair.try_into().map_or(0, unit));
-        char::decode_utf16(units).map(|read| read.unwrap_or('\0')).collect()
-    };
-    let text: String = match bytes {
-        [0xFF, 0xFE, rest @ ..] => utf16(rest, u16::from_le_bytes),
-        [0xFE, 0xFF, rest @ ..] => utf16(rest, u16::from_be_bytes),
-        [0xEF, 0xBB, 0xBF, rest @ ..] | rest => rest
-            .utf8_chunks()
-            .flat_map(|chunk| [chunk.valid(), if chunk.invalid().is_empty() { "" } else { "\0" }])
-            .collect(),
-    };
-    // NUL stands for what could not be read, and also betrays UTF-16 without a mark.
-    match text.find('\0') {
-        Some(at) => Err(text[..at].matches('\n').count() + 1),
-        None => Ok(text),
+    let mut utf8 = Vec::new();
+    let mut decoder = DecodeReaderBytesBuilder::new().utf8_passthru(true).strip_bom(true).build(bytes);
+    decoder.read_to_end(&mut utf8).map_err(|_| 1_usize)?;
+    let text = utf8.utf8_chunks().next().map_or("", |chunk| chunk.valid());
+    // The decoder replaces what is no UTF-16, and NUL betrays UTF-16 without a mark.
+    let is_utf16 = matches!(bytes, [0xFF, 0xFE, ..] | [0xFE, 0xFF, ..]);
+    let is_unread =
+        |character: char| character == '\0' || (is_utf16 && character == char::REPLACEMENT_CHARACTER);
+    match text.find(is_unread).unwrap_or(text.len()) {
+        end if end == utf8.len() => Ok(text.to_owned()),
+        end => Err(text[..end].matches('\n').count() + 1),
     }
 }
 

@@ -1,7 +1,7 @@
 //! The manifest of `plan`: read strictly, since the API server is not asked.
 
 use super::placement;
-use crate::api::{self, ClusterPublication, ClusterPublicationSpec};
+use crate::api::{self, ClusterPublication};
 use crate::cluster_access::{invocation, names, rows};
 use crate::kubernetes::scope;
 use kube::CustomResourceExt;
@@ -11,7 +11,7 @@ use publication_protocol::types::finding::Finding;
 use publication_protocol::types::rule::Rule;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 const KIND: &str = "ClusterPublication";
 const NAME_BYTES_MAX: usize = 253;
@@ -82,16 +82,12 @@ pub(super) fn publication(value: &Value) -> Result<ClusterPublication, Vec<Findi
         return Err(vec![invalid(format!("kind: must be {KIND} or PublicationSet"))]);
     }
     check_fields(value, api::spec_schema::<ClusterPublication>()).map_err(|why| vec![why])?;
-    api::decode(value).map_err(|error| {
-        let fields = wrong_fields(&value["spec"]);
-        let whole = || invalid(format!("the object is invalid: {error}"));
-        if fields.is_empty() { vec![whole()] } else { fields }
-    })
+    api::decode(value).map_err(|error| vec![invalid(readable(&error))])
 }
 
 pub(super) fn object<K: CustomResourceExt + DeserializeOwned>(value: &Value) -> Result<K, Finding> {
     check_fields(value, api::spec_schema::<K>())?;
-    K::deserialize(value).map_err(|error| invalid(format!("the object is invalid: {error}")))
+    api::decode(value).map_err(|error| invalid(readable(&error)))
 }
 
 /// Refuses another API version, and a field that the spec's schema lacks.
@@ -119,25 +115,8 @@ fn unknown_field(path: &str, value: &Value, schema: &Value) -> Option<String> {
     }
 }
 
-/// serde does not say where it stopped: each field is tried by itself among good ones.
-fn wrong_fields(spec: &Value) -> Vec<Finding> {
-    let good =
-        json!({"clusterRef": {"name": "a"}, "database": "a", "target": "a", "candidate": "a", "rows": {}});
-    let required = good.as_object().into_iter().flatten().map(|(field, _)| field.as_str());
-    let missing = required.filter(|field| spec.get(field).is_none());
-    let missing = missing.map(|field| invalid(format!("spec.{field}: is missing")));
-    let wrong = spec.as_object().into_iter().flatten().filter_map(|(field, value)| {
-        let mut tried = good.clone();
-        tried[field] = value.clone();
-        ClusterPublicationSpec::deserialize(&tried)
-            .err()
-            .map(|error| invalid(format!("spec.{field}: {}", readable(&error))))
-    });
-    missing.chain(wrong).collect()
-}
-
 /// Types of this program's language are no words for people.
-fn readable(error: &serde_json::Error) -> String {
+fn readable(error: &impl ToString) -> String {
     let number = format!("expected a whole number up to {}", i64::MAX);
     let rows = "expected a mapping, as in {exact: 5}";
     error.to_string().replace("expected i64", &number).replace("expected struct RowExpectation", rows)

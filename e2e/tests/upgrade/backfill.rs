@@ -1,10 +1,9 @@
 //! The released operator is killed while it gives a materialized view its history.
 
+use super::SOON;
 use super::in_flight::{
-    ROWS, TABLE, Upgrade, assert_compared, hold_pause, hold_seal, hold_second_copy,
-    on_copy,
+    ROWS, TABLE, Upgrade, assert_compared, hold_pause, hold_seal, hold_second_copy, on_copy,
 };
-use super::{SOON};
 use publication_e2e::Environment;
 use publication_e2e::cluster::SHARDED;
 use publication_e2e::kubernetes::Kind;
@@ -86,7 +85,7 @@ async fn killed_in_the_middle_of_the_copy() {
     }
     assert!((1..ROWS).contains(counted.iter().max().unwrap()), "{counted:?}");
     upgrade.writers.acknowledged(4).await.unwrap();
-        assert_ne!(continues(upgrade, CHUNK_ROWS).await, 0);
+    assert_ne!(continues(upgrade, CHUNK_ROWS).await, 0);
 }
 
 // proves: O-1, Y-7, Y-12, Y-15
@@ -98,7 +97,7 @@ async fn killed_in_the_pause() {
     held.reached(1, SOON).await.map_err(|error| upgrade.env.explain(&error)).unwrap();
     upgrade.writers.refused(1).await.unwrap();
     upgrade.kill_in("REBUILD_PAUSED").await;
-        continues(upgrade, ROWS).await;
+    continues(upgrade, ROWS).await;
 }
 
 // proves: O-1, Y-15
@@ -109,7 +108,7 @@ async fn killed_after_the_seal() {
     upgrade.apply(json!({"backfill": {}})).await;
     held.reached(1, SOON).await.map_err(|error| upgrade.env.explain(&error)).unwrap();
     upgrade.kill_in("REBUILD_SEALED").await;
-        continues(upgrade, ROWS).await;
+    continues(upgrade, ROWS).await;
 }
 
 /// The new table is live already, so nothing may be copied again.
@@ -125,5 +124,5 @@ async fn killed_after_the_exchange() {
     let chunk = upgrade.env.rule(on_copy(Fault::CutBeforeSend)).unwrap();
     let (_, status) = finish(upgrade).await;
     assert_eq!(chunk.hits(), 0, "{status}");
-        assert_compared(&status);
+    assert_compared(&status);
 }

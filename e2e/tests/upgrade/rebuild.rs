@@ -89,7 +89,7 @@ async fn killed_after_the_seal() {
     upgrade.apply(spec("Automatic", FAST)).await;
     held.reached(1, SOON).await.map_err(|error| upgrade.env.explain(&error)).unwrap();
     upgrade.kill_in("REBUILD_SEALED").await;
-        let (env, status) = upgrade.finish().await;
-        assert_compared(&status);
-        assert_has_the_new_key(&env).await;
+    let (env, status) = upgrade.finish().await;
+    assert_compared(&status);
+    assert_has_the_new_key(&env).await;
 }

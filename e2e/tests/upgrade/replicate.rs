@@ -1,7 +1,7 @@
 //! The released operator is killed while it unites plain copies.
 
+use super::SOON;
 use super::in_flight::{ROWS, Upgrade, assert_compared_today, on_copy};
-use super::{SOON};
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM};
 use publication_e2e::proxy::Fault;
 use publication_e2e::{Environment, paths};

@@ -17,7 +17,6 @@ mod title;
 mod unix_time;
 mod upload;
 mod values;
-mod zstd;
 
 pub(crate) use upload::Upload;
 pub(super) use values::misfit;

@@ -1,7 +1,6 @@
 //! The bytes of a file or of standard input. Their first bytes tell the compression, the format and the encoding.
 
 use super::lines::Lines;
-use super::zstd::Frames;
 use super::{Result, refused, unreadable};
 use std::fs::{File, Metadata};
 use std::io::{self, Cursor, Read, Seek};
@@ -80,7 +79,7 @@ pub(super) fn open(path: &Path, meter: &Arc<Meter>) -> Result<Content> {
     let (mut plain, is_whole): (Stream, bool) = match start.as_slice() {
         [0x1F, 0x8B, ..] => (Box::new(flate2::read::MultiGzDecoder::new(raw)), true),
         [0x28, 0xB5, 0x2F, 0xFD, ..] | [0x50..=0x5F, 0x2A, 0x4D, 0x18, ..] => {
-            (Box::new(Frames::new(raw)), true)
+            (Box::new(zstd::Decoder::new(raw).map_err(unreadable)?), true)
         }
         _ => (Box::new(raw), is_file),
     };

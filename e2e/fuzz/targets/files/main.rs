@@ -10,8 +10,6 @@ mod clickhouse {
     mod value_types;
 }
 mod loader;
-#[path = "../../../../src/loader/file/zstd.rs"]
-mod zstd;
 
 use std::io::{self, Read};
 
@@ -20,7 +18,7 @@ const UNPACKED_BYTES_MAX: u64 = 256 << 10;
 
 libfuzzer_sys::fuzz_target!(|input: &[u8]| {
     let Some((options, content)) = input.split_first() else { return };
-    let unpacked = io::copy(&mut zstd::Frames::new(content).take(UNPACKED_BYTES_MAX), &mut io::sink());
+    let unpacked = zstd::Decoder::new(content).and_then(|plain| io::copy(&mut plain.take(UNPACKED_BYTES_MAX), &mut io::sink()));
     if unpacked.is_ok_and(|bytes| bytes == UNPACKED_BYTES_MAX) {
         return;
     }
