@@ -155,9 +155,7 @@ async fn answered(api: &Api<PublicationPrune>, name: &str) -> Result<Publication
             Some(status) if status.completion_time.is_some() => return Ok(status),
             status if status != known => (known, wait) = (status, Wait::every_ms(POLL_MS)),
             None if wait.times_out(PATIENCE.0).await => {
-                return Err(
-                    "the operator is stopped, busy or too old, or may not watch PublicationPrunes".into()
-                );
+                return Err("the operator is stopped or busy, or may not watch PublicationPrunes".into());
             }
             Some(_) if wait.times_out(PATIENCE.1).await => {
                 return Err("the operator did not finish in time. Run the command again".into());

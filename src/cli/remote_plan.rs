@@ -54,7 +54,7 @@ pub(super) async fn ask(
     })?;
     let answered = async {
         let begun = timeout(PATIENCE, until(&api, &name, |status| status.start_time.is_some())).await;
-        begun.map_err(|_| "it is busy, stopped or too old, or may not watch PublicationPlans")??;
+        begun.map_err(|_| "it is busy or stopped, or may not watch PublicationPlans")??;
         let ended =
             timeout(time_limit(mode) + PATIENCE, until(&api, &name, |status| status.verdict.is_some())).await;
         ended.map_err(|_| "it did not finish in time")?

@@ -1,4 +1,4 @@
-//! Every command reads DATABASE.TABLE, and the released spellings too.
+//! Every command reads DATABASE.TABLE, and `--database` with `--target` too.
 
 use publication_operator::cli::called::Called;
 use std::process::{Command, Stdio};
@@ -13,7 +13,7 @@ fn ends(line: &str, code: i32, words: &str) {
 }
 
 #[test]
-fn a_table_is_enough_and_the_released_spellings_are_read() {
+fn a_table_is_enough_and_database_with_target_is_read() {
     let with_target =
         ["publish --query q", "inspect", "repair --finish", "adjudicate --decision Committed --reason r"];
     let others = [
@@ -40,8 +40,8 @@ fn a_table_is_enough_and_the_released_spellings_are_read() {
     for line in [
         "prune --database d",
         "prune t --cluster c --database d",
-        "rebuild t --backfill --keep-partitions 1",
-        "rebuild t --rebalance --retain 1d",
+        "backfill t --keep-partitions 1",
+        "rebalance t --retain 1d",
         "adjudicate --decision Rebound --reason r",
     ] {
         ends(line, 3, "kubeconfig");
@@ -59,7 +59,7 @@ fn a_name_that_does_not_say_its_database_is_refused() {
 }
 
 #[test]
-fn a_cron_job_names_its_table_in_the_released_way() {
+fn a_cron_job_names_its_table_with_database_and_target() {
     let publish = "publish --query q --schedule @daily --image i --password-secret s -n shop --cluster p/c \
                    --url http://ch.invalid:8123 --clickhouse-user u --clickhouse-cluster main";
     for (table, database, target) in [

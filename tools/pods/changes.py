@@ -180,7 +180,7 @@ def shard_filled(bed: Bed) -> list[str]:
     known = ("pubc", "analytics", "-n", "platform")
     until("the operator has the new shard", lambda: len(bed.get(*known)["status"]["members"]) == shards or None)
     bed.kubectl("wait", *known, "--for=condition=Ready", f"--timeout={RECONCILED_S}s")
-    said = run_command(bed, "rebuild", f"shop.{table}", "-n", SPACE, "--rebalance", "--accept", "MixedReads", "--yes", "--timeout", "10m")
+    said = run_command(bed, "rebalance", f"shop.{table}", "-n", SPACE, "--accept", "MixedReads", "--yes", "--timeout", "10m")
     for at, server in enumerate(bed.servers()):
         check(f"rows on {server}", rows(bed, server, table), [row for row in expected if int(row.split()[0]) % shards == at])
     return [said, check_everywhere(bed, table, expected)]

@@ -137,8 +137,13 @@ impl Bed {
     }
 
     /// Runs `rebuild` for this table of the shop.
+    /// The command is `rebuild`, unless the first option is `backfill`.
     pub async fn rebuild(&self, table: &str, options: &[&str]) -> (Option<i32>, String) {
-        let place = ["rebuild", table, "--database", SHOP, "-n", SHOP, "--cluster", "platform/analytics"];
+        let (command, options) = match options {
+            ["backfill", rest @ ..] => ("backfill", rest),
+            _ => ("rebuild", options),
+        };
+        let place = [command, table, "--database", SHOP, "-n", SHOP, "--cluster", "platform/analytics"];
         let risks = unavoidable_risk().map(|risk| vec!["--accept", risk]).unwrap_or_default();
         self.run(&[&place[..], &["--yes", "--max-pause", "60s", "--timeout", "4m"], &risks, options].concat())
             .await

@@ -22,7 +22,7 @@ async fn publishes_on_the_newest_engine() {
     let bed = Bed::start_with("operator", 1, &json!({"recovery": "Automatic"}), &["--partitions"]).await;
     let url = bed.env.proxies[0].url();
     // The engine lacks the system table in which `init` looks for Keeper.
-    let said = bed.run(&["init", "--endpoint", &url]).await.1;
+    let said = bed.run(&["init", "--url", &url]).await.1;
     assert!(said.contains("1 server in 1 shard") && said.contains("name: \"shop\""), "{said}");
     whole_tables(&bed).await;
     partitions(&bed).await;

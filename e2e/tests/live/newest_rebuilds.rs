@@ -118,7 +118,7 @@ async fn a_backfill_gives_what_the_view_gives() {
         &insert("5000, 100"),
     ])
     .await;
-    bed.rebuilds("daily", &["--backfill"]).await;
+    bed.rebuilds("daily", &["backfill"]).await;
     bed.sql(&insert("5100, 100")).await;
     assert_same(&bed, "SELECT * FROM shop.daily FINAL", totals).await;
     bed.assert_refused_only(&[]);
@@ -311,7 +311,7 @@ async fn a_column_without_a_time_zone_does_not_get_that_of_its_source() {
         "CREATE TABLE shop.events__pub_new (at DateTime) ENGINE = MergeTree PARTITION BY toYYYYMM(at) ORDER BY at",
     ])
     .await;
-    bed.rebuilds("hourly", &["--backfill", "--keep-partitions", "202601", "--accept", "LostHistory"]).await;
+    bed.rebuilds("hourly", &["backfill", "--keep-partitions", "202601", "--accept", "LostHistory"]).await;
     assert_same(&bed, "SELECT toUnixTimestamp(hour) FROM shop.hourly", hours).await;
 
     bed.sql("DROP VIEW shop.feed").await;

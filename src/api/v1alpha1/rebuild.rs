@@ -36,7 +36,7 @@ pub(crate) const REBUILD_CHANGE_BYTES_MAX: usize = 1024;
     status = "TableRebuildStatus",
     validation = Rule::new(
         "!has(self.spec.replicate) || !has(self.status) || !has(self.status.outcome) || self.status.outcome != 'Succeeded' || has(self.status.replicated)"
-    ).message("status: an operator up to 0.1.5 ignores spec.replicate, so nothing was replicated (Y-21): upgrade the operator"),
+    ).message("status: this operator has ignored spec.replicate, so nothing was replicated (Y-21): upgrade the operator"),
     doc = "Copies a table that takes inserts into an empty table with another definition, pauses the inserts briefly, and publishes the new table. Runs once, like a Job.",
     printcolumn(name = "Target", type_ = "string", json_path = ".spec.target"),
     printcolumn(name = "Phase", type_ = "string", json_path = ".status.phase"),
@@ -325,10 +325,10 @@ pub(crate) struct TableRebuildStatus {
     /// The memory limit of a statement. It is `checks.maxMemoryBytes` of the PublicationCluster, or a lower one in the profile of the `rebuildUser`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub memory_bytes: Option<i64>,
-    /// The operator applies `where`. Release 0.1.4 ignores that field, and never sets this one.
+    /// The operator applies `where`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub filtered: bool,
-    /// The operator applies `replicate`. Release 0.1.5 ignores that field, and never sets this one.
+    /// The operator applies `replicate`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub replicated: bool,
     /// The plain copies that `replicate` unites, each with its rows, and how many of a sample are on another copy too.
@@ -349,7 +349,7 @@ pub(crate) struct TableRebuildStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16), inner(length(max = 256)))]
     pub warnings: Vec<String>,
-    /// The workload that `holdWriters` names. A warning says whether its queries will wait. Releases up to 0.1.6 write only that warning.
+    /// The workload that `holdWriters` names. A warning says whether its queries will wait.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 63))]
     pub workload: Option<String>,
@@ -389,6 +389,10 @@ pub(crate) struct TableRebuildStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 320))]
     pub operator: Option<String>,
+    /// The version of that operator. The commands start no rebuild under an operator that does not write it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 32))]
+    pub operator_version: Option<String>,
     /// When the rebuild ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub completion_time: Option<Time>,

@@ -107,9 +107,7 @@ pub(in crate::cli) fn main(args: &Args) -> ExitCode {
             }
             note(&format!("Rolling {} back to {restored}.", table.name()));
             let mut spec = restore(submission.spec.clone(), &operation, partitions);
-            if args.hide_new_rows {
-                submission.discard_writes(&mut spec).await;
-            }
+            spec.discard_writes |= args.hide_new_rows;
             if args.evolve {
                 let unknown = || {
                     Stop::Refused("--evolve: the history does not list that table. Pass --live".to_owned())

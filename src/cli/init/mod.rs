@@ -26,10 +26,10 @@ const OUTPUT: &str = "What is printed or created";
 #[derive(Debug, ClapArgs)]
 pub(super) struct Args {
     /// HTTP interface of any server of the cluster, as https://HOST:PORT.
-    #[arg(long = "url", alias = "endpoint", value_name = "URL", help_heading = LOGIN)]
+    #[arg(long = "url", value_name = "URL", help_heading = LOGIN)]
     endpoint: String,
     /// ClickHouse administrator. The password comes from CLICKHOUSE_PASSWORD or --password-file.
-    #[arg(long = "clickhouse-user", alias = "user", env = "CLICKHOUSE_USER", hide_env_values = true, default_value = "default", help_heading = LOGIN)]
+    #[arg(long = "clickhouse-user", env = "CLICKHOUSE_USER", hide_env_values = true, default_value = "default", help_heading = LOGIN)]
     user: String,
     /// File with the password of --clickhouse-user.
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = LOGIN)]
@@ -44,7 +44,7 @@ pub(super) struct Args {
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, requires = "client_cert", help_heading = LOGIN)]
     client_key: Option<PathBuf>,
     /// Cluster in system.clusters. Needed only if there are several to choose from.
-    #[arg(long = "clickhouse-cluster", alias = "cluster-name", value_name = "NAME", value_parser = clickhouse_name, help_heading = LOGIN)]
+    #[arg(long = "clickhouse-cluster", value_name = "NAME", value_parser = clickhouse_name, help_heading = LOGIN)]
     cluster_name: Option<String>,
     /// Domain to append to host names that have none, such as clickhouse.svc.
     #[arg(long, value_parser = object_name, help_heading = LOGIN)]

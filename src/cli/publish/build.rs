@@ -82,9 +82,7 @@ async fn attempt(
         if !partitions.is_empty() && !target.is_missing() {
             spec.partitions = partitions;
         }
-        if args.discard_writes {
-            submission.discard_writes(&mut spec).await;
-        }
+        spec.discard_writes |= args.discard_writes;
         // As late as possible, so that a failed load or check changes nothing.
         submission.ask_before_alter(&spec, &widenings).await?;
         table::adjust(session, &target, &widenings).await?;

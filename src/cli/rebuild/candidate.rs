@@ -137,11 +137,11 @@ async fn distributed(subject: &Subject<'_>, session: &Session) -> Result<Rebalan
             database: (only.database != table.database).then(|| only.database.clone()),
         }),
         (_, []) => Err(Stop::Refused(format!(
-            "--rebalance: no Distributed table is over {}. Create one with the sharding key that the rows are to follow",
+            "no Distributed table is over {}. Create one with the sharding key that the rows are to follow",
             table.name()
         ))),
         _ => Err(Stop::Refused(format!(
-            "--rebalance: several Distributed tables are over {}. Name one of them instead: {}",
+            "several Distributed tables are over {}. Name one of them instead: {}",
             table.name(),
             Vec::from_iter(all.iter().map(Table::name)).join(", ")
         ))),

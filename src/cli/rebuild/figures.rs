@@ -1,9 +1,7 @@
-//! Puts the numbers of a rebuild's status into words. An older operator reports only some of them.
+//! Puts the numbers of a rebuild's status into words.
 
-use crate::api::{RebuildPhase, RebuildStep, RebuildVolume, TableRebuildSpec, TableRebuildStatus};
-use crate::cli::display::changes::seconds;
+use crate::api::{RebuildStep, RebuildVolume, TableRebuildSpec, TableRebuildStatus};
 use crate::presentation::text::size;
-use std::time::Duration;
 
 /// Says what the rebuild will cost, and what its writers will notice.
 pub(super) fn preview(spec: &TableRebuildSpec, status: &TableRebuildStatus) -> String {
@@ -39,24 +37,11 @@ fn room(volume: &RebuildVolume) -> String {
 /// A terminal draws this line again and again, so it must stay short.
 pub(super) fn line(status: &TableRebuildStatus) -> String {
     let progress = status.progress.clone().unwrap_or_default();
-    let mut parts = vec![progress.summary.unwrap_or_else(|| copied(status))];
-    let left = if status.progress.is_some() {
-        progress.time_left
-    } else {
-        status.seconds_left.filter(|it| *it > 0).map(|it| seconds(Duration::from_secs(it.unsigned_abs())))
-    };
-    parts.extend(left.map(|left| format!("about {left} left")));
+    let copied = || format!("{} rows copied", status.rows_copied.unwrap_or(0));
+    let mut parts = vec![progress.summary.unwrap_or_else(copied)];
+    parts.extend(progress.time_left.map(|left| format!("about {left} left")));
     parts.extend(on_disk(status));
     parts.join(", ")
-}
-
-fn copied(status: &TableRebuildStatus) -> String {
-    if status.phase != Some(RebuildPhase::Copying) {
-        return format!("{} rows copied", status.rows_copied.unwrap_or(0));
-    }
-    let done = status.bytes_copied.unwrap_or(0);
-    let all = done + status.bytes_left.unwrap_or(0);
-    format!("{}% of {}", done.saturating_mul(100).checked_div(all).unwrap_or(0), size(all))
 }
 
 /// Gives the size of the new table beside that of the old one.
@@ -80,9 +65,8 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn progress_is_that_of_the_whole_job_if_the_operator_reports_it() {
+    fn progress_is_that_of_the_whole_job() {
         let mut status = json!({"phase": "Copying", "bytesCopied": 25, "bytesLeft": 75, "secondsLeft": 12});
-        assert_eq!(line(&serde_json::from_value(status.clone()).unwrap()), "25% of 100 B, about 12.0 s left");
         status["progress"] =
             json!({"summary": "copy 25%", "timeLeft": "3h20m", "copy": {"rowsDone": 1, "rowsTotal": 4}});
         status["size"] = json!({"oldBytes": 40, "newBytes": 7});

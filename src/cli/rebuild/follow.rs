@@ -289,7 +289,7 @@ fn awaits_switch(status: &TableRebuildStatus) -> bool {
     has_reason(status, Word::Waiting)
 }
 
-/// Gives the error with its remedy. An older operator has no `errorDetails`, and its condition has the longest message.
+/// Gives the error with its remedy. A message that is not cut has no `errorDetails`.
 pub(super) fn problem(status: &TableRebuildStatus) -> String {
     let message = ready(status).map(|it| it.message.as_str()).unwrap_or_default();
     let Some(error) = &status.error else { return message.to_owned() };
@@ -346,10 +346,7 @@ fn sizes(status: &TableRebuildStatus) -> String {
     figures::on_disk(status).map(|it| format!("The new table takes {it}.\n")).unwrap_or_default()
 }
 
-fn left_behind(object: &TableRebuild, status: &TableRebuildStatus) -> String {
-    if object.spec.filter.is_some() && !status.filtered {
-        return "The operator has not confirmed the filter, and may have copied every row.\n".to_owned();
-    }
+fn left_behind(status: &TableRebuildStatus) -> String {
     let rows = status.rows_left_behind;
     rows.map(|rows| format!("{rows} rows did not match the filter, and were left behind.\n"))
         .unwrap_or_default()
@@ -381,7 +378,7 @@ fn switched(object: &TableRebuild, status: &TableRebuildStatus) -> String {
         "{} has {has}. {how}\n{}{}{}The old table is retained as {}.{more}",
         Table::of_rebuild(object).name(),
         status.comparison.as_ref().map(|it| compared(it, object.spec.backfill.is_some())).unwrap_or_default(),
-        left_behind(object, status),
+        left_behind(status),
         sizes(status),
         status.retained_table.as_deref().unwrap_or_default(),
     )

@@ -27,7 +27,6 @@ use super::output::{Format, note};
 use super::publish::{self, Checks, Connection};
 use super::submit::{self, duration};
 use super::target::has_ended;
-use crate::api::combinations::excluded_by;
 use crate::api::{ApprovalPolicy, ClusterRef, RebuildRisk};
 use clap::builder::{NonEmptyStringValueParser as Text, PossibleValuesParser, TypedValueParser};
 use clap::{ArgGroup, ValueHint};
@@ -38,6 +37,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 use strum::VariantNames;
 use subject::Subject;
+use tasks::conflicts_of;
 
 pub(super) const EXIT_CODES: &str = "Exit code: 0 Succeeded or done as asked, 1 Failed, refused or not confirmed, 2 not finished yet, 3 could not tell or interrupted, 4 Blocked. See docs/guides/rebuild.md.";
 
@@ -47,7 +47,7 @@ const CONTROL: &str = "For a running rebuild";
 
 #[derive(Debug, clap::Args)]
 #[command(
-    group = ArgGroup::new("change").multiple(true).args(["order_by", "partition_by", "engine", "definition", "drop_column", "set", "where", "undo", "backfill", "rebalance"]),
+    group = ArgGroup::new("change").multiple(true).args(["order_by", "partition_by", "engine", "definition", "drop_column", "set", "where", "undo"]),
     group = ArgGroup::new("control").multiple(true).args(["suspend", "resume", "switch", "cancel", "lift", "abandon"]).conflicts_with("change"),
     group = ArgGroup::new("pace").multiple(true).args(["accept", "keep_partitions", "max_pause", "max_bytes_per_second", "max_chunk_rows", "max_threads", "manual", "suspend", "resume", "switch"]),
     mut_args = Connection::always,
@@ -90,13 +90,13 @@ pub(super) struct Args {
     #[arg(long, value_name = "SQL", value_parser = Text::new(), help_heading = CHANGE)]
     engine: Option<String>,
     /// A file with the whole new CREATE TABLE, also as a goose or dbmate migration; `-` reads standard input. The new table gets its own name and Keeper path.
-    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, conflicts_with_all = excluded_by("definition"), help_heading = CHANGE)]
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, conflicts_with_all = conflicts_of("definition"), help_heading = CHANGE)]
     definition: Option<PathBuf>,
     /// Go back to the definition from before the last rebuild. The rows that arrived since are kept.
-    #[arg(long, conflicts_with_all = excluded_by("undo"), help_heading = CHANGE)]
+    #[arg(long, conflicts_with_all = conflicts_of("undo"), help_heading = CHANGE)]
     undo: bool,
     /// Succeed without a copy if the table has this definition already, and follow an equal rebuild that is running.
-    #[arg(long, requires = "change", conflicts_with_all = excluded_by("if_changed"), help_heading = CHANGE)]
+    #[arg(long, requires = "change", conflicts_with_all = conflicts_of("if_changed"), help_heading = CHANGE)]
     if_changed: bool,
     /// A column that the new table does not have. Repeatable.
     #[arg(long, value_name = "NAME", help_heading = CHANGE)]
@@ -105,18 +105,16 @@ pub(super) struct Args {
     #[arg(long, value_name = "COLUMN=SQL", value_parser = assignment, help_heading = CHANGE)]
     set: Vec<(String, String)>,
     /// Copy only the rows that match, such as "at >= '2026-01-01'". Needs --accept LostHistory, except in a backfill.
-    #[arg(id = "where", long = "where", value_name = "SQL", value_parser = Text::new(), conflicts_with_all = excluded_by("where"), help_heading = CHANGE)]
+    #[arg(id = "where", long = "where", value_name = "SQL", value_parser = Text::new(), conflicts_with_all = conflicts_of("where"), help_heading = CHANGE)]
     filter: Option<String>,
-    /// Fill the table anew from the materialized views that write to it.
-    #[arg(long, conflicts_with_all = excluded_by("backfill"), hide = true)]
-    backfill: bool,
     /// Partitions that a backfill keeps as they are, by their ids. A running backfill adds them to its list.
     #[arg(long, value_name = "ID", value_delimiter = ',', value_parser = Text::new(), hide = true, help_heading = PACE)]
     keep_partitions: Vec<String>,
-    /// Move each row to the shard that the Distributed table selects. If several are over the table, pass one of them as the target.
-    #[arg(long, conflicts_with_all = excluded_by("rebalance"), hide = true)]
+    // Only the commands of these names set the next three.
+    #[arg(skip)]
+    backfill: bool,
+    #[arg(skip)]
     rebalance: bool,
-    /// Only the command `replicate` sets this.
     #[arg(skip)]
     replicate: bool,
     /// A risk that would otherwise block the rebuild. Repeat it, or separate risks with commas.
@@ -208,9 +206,6 @@ async fn act(subject: &Subject<'_>, checks: Vec<Value>, follows_a_patch: bool) -
     if !args.has_change() && args.has_control() {
         if has_ended(&object) {
             return Err(Stop::Refused(format!("the rebuild of {name} has ended. `{command}` shows how")));
-        }
-        if args.resume || args.switch {
-            start::wait_for_filter(subject, &object).await?;
         }
         let fields = spec::changes(args, &object.spec);
         object = subject.patch(&object, &fields).await?;

@@ -48,8 +48,6 @@ impl Args {
     /// Names the options that were given, of those that some command lacks. A refusal names the first.
     pub(super) fn given(&self) -> impl Iterator<Item = &'static str> {
         let options = [
-            ("backfill", self.backfill),
-            ("rebalance", self.rebalance),
             ("undo", self.undo),
             ("if_changed", self.if_changed),
             ("set", !self.set.is_empty()),
@@ -76,7 +74,7 @@ impl Args {
 
     pub(super) fn has_change(&self) -> bool {
         let is_change = |option| !matches!(option, "if_changed" | "keep_partitions");
-        self.replicate || self.given().any(is_change)
+        self.backfill || self.rebalance || self.replicate || self.given().any(is_change)
     }
 
     /// Whether the rebuild changes nothing but the definition.

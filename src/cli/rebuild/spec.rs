@@ -70,8 +70,7 @@ mod tests {
 
     #[test]
     fn options_that_make_no_sense_are_refused() {
-        for options in
-            ["--max-threads 0", "--where 1 --rebalance", "--where=", "--dry-run", "--dry-run --cancel"]
+        for options in ["--max-threads 0", "--where 1 --undo", "--where=", "--dry-run", "--dry-run --cancel"]
         {
             assert!(Cli::try_parse_from(format!("x rebuild t {options}").split(' ')).is_err(), "{options}");
         }

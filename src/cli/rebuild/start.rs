@@ -24,7 +24,6 @@ const PATIENCE: (Duration, Duration) = (Duration::from_secs(30), Duration::from_
 const DEFINITION_ANNOTATION: &str = "clickhouse.dpone.dev/definition";
 /// The command was given `--yes`, so it asks nobody before it resumes the rebuild.
 const CONFIRMED_ANNOTATION: &str = "clickhouse.dpone.dev/confirmed";
-const UNCONFIRMED_FILTER: &str = "--where: the operator has not confirmed the filter. Up to 0.1.4 it would copy every row, so upgrade it and its CRDs";
 
 /// Returns the rebuild to follow, or None if the table has this definition already. A dry run returns what it has seen.
 pub(super) async fn start(subject: &Subject<'_>, checks: Vec<Value>) -> Result<Option<TableRebuild>, Stop> {
@@ -172,14 +171,6 @@ async fn ask_and_resume(subject: &Subject<'_>, object: &TableRebuild) -> Result<
     }
 }
 
-/// A rebuild with a filter may go on only once its status confirms that filter (Y-18).
-pub(super) async fn wait_for_filter(subject: &Subject<'_>, object: &TableRebuild) -> Result<(), Stop> {
-    if object.spec.filter.is_none() || object.status.as_ref().is_some_and(|it| it.filtered) {
-        return Ok(());
-    }
-    subject.kube.unless_interrupted(checked(subject, object)).await.map(drop)
-}
-
 /// The status once the operator has found nothing against the rebuild, nor against its publication.
 async fn checked(subject: &Subject<'_>, object: &TableRebuild) -> Result<TableRebuildStatus, Stop> {
     let mut wait = Wait::every_ms(POLL_MS);
@@ -189,24 +180,15 @@ async fn checked(subject: &Subject<'_>, object: &TableRebuild) -> Result<TableRe
             .await?
             .ok_or_else(|| Stop::Refused("the TableRebuild was deleted".to_owned()))?;
         match current(&now) {
-            // Each of the two always has a warning. An operator that does not know them would only copy the table.
-            Some(status)
-                if is_suspended(status)
-                    && status.warnings.is_empty()
-                    && (subject.args.backfill || subject.args.rebalance) =>
-            {
-                return Err(Stop::Refused("the operator is too old for this option; upgrade it".to_owned()));
+            // Such an operator would ignore the fields that it does not know, and lacks some refusals.
+            Some(status) if status.operator_version.is_none() => {
+                return Err(Stop::Refused(
+                    "the operator is too old for this command. Upgrade it and its CRDs. Nothing was rebuilt"
+                        .to_owned(),
+                ));
             }
             // An equal command may have resumed it meanwhile.
             Some(status) if is_suspended(status) || is_unchanged(status) || !now.spec.suspend => {
-                if (subject.args.filter.is_some() || now.spec.filter.is_some()) && !status.filtered {
-                    return Err(Stop::Refused(UNCONFIRMED_FILTER.to_owned()));
-                }
-                if subject.args.replicate && !status.replicated {
-                    return Err(Stop::Refused(
-                        "the operator or its CRD is too old for replicate; upgrade both".to_owned(),
-                    ));
-                }
                 return Ok(status.clone());
             }
             Some(status) if status.outcome.is_some() => {
@@ -225,7 +207,7 @@ async fn checked(subject: &Subject<'_>, object: &TableRebuild) -> Result<TableRe
                 )));
             }
             None if wait.times_out(PATIENCE.0).await => {
-                let why = "the operator is stopped, busy or too old, or may not watch TableRebuilds";
+                let why = "the operator is stopped or busy, or may not watch TableRebuilds";
                 return Err(Stop::Unknown(why.to_owned()));
             }
             _ => {}

@@ -1,4 +1,4 @@
-//! `backfill`, `rebalance` and `replicate` are `rebuild` with one option implied, and without the options that do not go with that one.
+//! `backfill`, `rebalance` and `replicate` are `rebuild` with one change implied, and without the options that do not go with it.
 
 use super::subject::Subject;
 use super::{Args, EXIT_CODES, act, has_ended};
@@ -28,6 +28,11 @@ pub(in crate::cli) fn command_of(spec: &TableRebuildSpec) -> &'static str {
     }
 }
 
+/// Gives the options that the parser refuses beside this one.
+pub(super) fn conflicts_of(option: &str) -> impl Iterator<Item = &'static str> {
+    excluded_by(option).filter(|other| ![Task::Backfill.name(), Task::Rebalance.name()].contains(other))
+}
+
 impl Task {
     fn name(self) -> &'static str {
         match self {
@@ -45,8 +50,7 @@ impl Task {
     /// These options of `rebuild` are hidden and refused, because clap cannot remove an option from a command.
     fn lacks(self, option: &str) -> bool {
         let own = self.name();
-        option == own
-            || excluded_by(own).any(|it| it == option)
+        excluded_by(own).any(|it| it == option)
             || excluded_by(option).any(|it| it == own)
             || (option == "keep_partitions" && self != Self::Backfill)
     }

@@ -107,12 +107,6 @@ impl<'a, K: Followed> Submission<'a, K> {
         }
     }
 
-    /// Adds `discardWrites`, unless the CRD is too old to have it. Such an operator refuses no writes either.
-    pub(super) async fn discard_writes(&self, spec: &mut Spec) {
-        let rehearsal = self.rehearse(&Spec { discard_writes: true, ..spec.clone() }).await;
-        spec.discard_writes = !matches!(rehearsal, Err(Stop::Refused(_)));
-    }
-
     /// Creates the object, or returns the one that another run has just created.
     /// After [`Stop::Refused`] no object has this spec. After [`Stop::Unknown`] one may.
     pub(super) async fn create(&self, spec: &Spec, annotations: &[Annotation]) -> Result<K, Stop> {

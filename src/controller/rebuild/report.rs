@@ -77,6 +77,7 @@ impl<'a> Reporter<'a> {
         let report = contested.as_ref().unwrap_or(report);
         let mut new = status::project(self.object, old, (view, report), kube_now());
         new.operator = Some(shared.name.clone());
+        new.operator_version = Some(env!("CARGO_PKG_VERSION").to_owned());
         if old != Some(&new) {
             if old.is_none_or(|old| (old.phase, &old.error) != (new.phase, &new.error)) {
                 log::settled(

@@ -18,7 +18,7 @@ pub(super) struct Rival(Option<String>);
 
 impl Rival {
     pub(super) fn note(&mut self, own_name: &str, stored: &TableRebuildStatus) {
-        let writer = stored.operator.as_deref().unwrap_or("one of release 0.1.5 or older");
+        let writer = stored.operator.as_deref().unwrap_or("one that gives no name");
         if writer != own_name {
             self.0 = Some(writer.to_owned());
         }

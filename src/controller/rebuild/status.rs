@@ -66,7 +66,7 @@ pub(in crate::controller) fn project(
         return TableRebuildStatus { observed_generation: generation, conditions, ..old };
     }
     let record = view.record.as_ref();
-    // Release 0.1.5 ends such a record as unchanged, and the CRD then refuses its status.
+    // An operator that did not know `replicate` has stored such a record, and ended it as unchanged.
     let has_ignored_the_spec = object.spec.replicate.is_some() && record.is_some_and(|it| !it.replicates);
     let why = finding(view, report).or(has_ignored_the_spec.then(ignored_replicate));
     let has_ended =

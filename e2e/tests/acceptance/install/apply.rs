@@ -171,7 +171,7 @@ async fn a_rebalance_and_a_backfill(new: &Newcomer<'_>) -> Result<()> {
     ] {
         new.cluster.sql(0, &format!("CREATE {create}")).await?;
     }
-    new.rebuild("shop.daily --backfill").await?;
+    new.run("backfill shop.daily --yes --max-pause 60s --timeout 4m", &[], 0, "").await?;
     new.everywhere_gives("SELECT sum(total) FROM shop.daily", &half.to_string()).await
 }
 

@@ -45,7 +45,7 @@ async fn reads_and_refuses(s: &mut Stage) -> Result<()> {
     let (first, second) = (s.env.cluster.member(0)?, s.env.cluster.member(1)?);
     let (login, entry) = (first.login(), s.env.proxy(0)?.url());
     let direct = [first, second].map(|member| format!("http://{}", member.http()));
-    let main = ["--endpoint", &entry, "--cluster-name", "main"];
+    let main = ["--url", &entry, "--clickhouse-cluster", "main"];
     let file = s.env.work.write("admin-password", format!("{}\n", login.1))?.display().to_string();
     let from_file = [&main[..], &["--password-file", &file]].concat();
     let (manifest, _) = init((login.0, "not this one"), &from_file, 0).await?;
@@ -76,17 +76,17 @@ async fn reads_and_refuses(s: &mut Stage) -> Result<()> {
     let proxy = FaultProxy::start_tls(0, first.http(), &Tls::new(false)?).await?;
     let private = proxy.url();
     let refused: [(&[&str], i32, &str); 9] = [
-        (&["--url", &entry, "--user", login.0, "--apply", "--sql"], 64, "cannot be used with"),
+        (&["--url", &entry, "--clickhouse-user", login.0, "--apply", "--sql"], 64, "cannot be used with"),
         (&["--url", &entry, "--rebuilds", "--rebuilder", "publisher"], 64, "name another user"),
         (
-            &["--endpoint", &entry],
+            &["--url", &entry],
             3,
             "--clickhouse-cluster\n  again: 2 servers in 1 shard\n  main: 2 servers in 1 shard",
         ),
-        (&["--endpoint", &entry, "--cluster-name", "nope"], 3, "has no cluster nope\n  again"),
-        (&["--endpoint", &nobody], 3, "the connection is refused"),
-        (&["--endpoint", &private], 3, "not trusted, or is for another host; check --ca-file"),
-        (&["--endpoint", &with_login], 64, "--url: give http://HOST:PORT"),
+        (&["--url", &entry, "--clickhouse-cluster", "nope"], 3, "has no cluster nope\n  again"),
+        (&["--url", &nobody], 3, "the connection is refused"),
+        (&["--url", &private], 3, "not trusted, or is for another host; check --ca-file"),
+        (&["--url", &with_login], 64, "--url: give http://HOST:PORT"),
         (&[&main[..], &["--member", &entry, "--member", &direct[0]]].concat(), 3, "is the same server as"),
         (&[&main[..], &["--control-database", "other"]].concat(), 3, "already has a control table"),
     ];

@@ -64,7 +64,7 @@ impl Site {
         let url = self.servers.url(0)?;
         let names = ["--name", &self.name, "--secret", &self.name, "--publisher", ODD_USER, "-n", PLATFORM];
         let access = ["--database", &self.database, "--database", ODD_DATABASE, "--allow-namespace", SPACE];
-        Ok(init(ADMIN, &[&["--endpoint", &url][..], &names, &access, more].concat(), code).await?.0)
+        Ok(init(ADMIN, &[&["--url", &url][..], &names, &access, more].concat(), code).await?.0)
     }
 
     /// Adds rebuilds to what was set up by hand.

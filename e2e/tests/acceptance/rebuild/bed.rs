@@ -94,11 +94,13 @@ impl Stage {
         )
     }
 
+    /// The command is `rebuild`, unless the first word names another.
     pub async fn run_rebuild(&self, args: &[&str]) -> Result<Output> {
+        let is_plain = !matches!(args, ["backfill" | "rebalance", ..]);
         let server = self.env.cluster.member(0)?;
         let (user, password) = server.login();
         let mut command = Command::new(paths::operator()?);
-        command.arg("rebuild").args(args).args([
+        command.args(is_plain.then_some("rebuild")).args(args).args([
             "--database",
             &self.database,
             "-n",

@@ -144,7 +144,7 @@ async fn from_init(s: &mut Stage) -> Result<()> {
     let first = s.env.cluster.member(0)?.client();
     let endpoint = format!("http://{}", first.http());
     let common =
-        ["--endpoint", &endpoint, "--cluster-name", "main", "--database", &s.database, "--sql-requests"];
+        ["--url", &endpoint, "--clickhouse-cluster", "main", "--database", &s.database, "--sql-requests"];
     for (table, why) in [
         ("publication.requests", "without a database"),
         ("publication_authority", "the control table"),

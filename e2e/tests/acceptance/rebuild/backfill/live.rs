@@ -56,7 +56,7 @@ pub async fn under_writers(s: &mut Stage) -> Result<()> {
     s.create("MATERIALIZED VIEW", "next", "TO {db}.grand AS SELECT hits FROM {db}.totals").await?;
     let writers = s.writers(&["spread", "buffered", "nothing"]).await?;
     let next = format!("may need a backfill next: {}.grand", s.database);
-    s.rebuild_command(&["totals", "--backfill"], 0, &[&next, "has the rows of its views"]).await?;
+    s.rebuild_command(&["backfill", "totals"], 0, &[&next, "has the rows of its views"]).await?;
     s.everywhere_gives("SELECT sum(hits) < 20000 FROM {db}.grand", "1").await?;
     judge(s, writers).await
 }

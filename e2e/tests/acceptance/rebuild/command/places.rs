@@ -70,9 +70,8 @@ pub async fn distributed_twins(s: &mut Stage) -> Result<()> {
     // This name sorts before that of the target's database.
     let twin = "CREATE TABLE default.spread ON CLUSTER main";
     s.on_first(&format!("{twin} {}", spread("id + 1"))).await?;
-    let output = s
-        .run_rebuild(&["spread", "--rebalance", "--accept", "MixedReads", "--max-pause", "1m", "--yes"])
-        .await;
+    let output =
+        s.run_rebuild(&["rebalance", "spread", "--accept", "MixedReads", "--max-pause", "1m", "--yes"]).await;
     s.on_first("DROP TABLE default.spread ON CLUSTER main").await?;
     let output = output?;
     expect(&text(&output), &output.status.code(), &Some(0))?;

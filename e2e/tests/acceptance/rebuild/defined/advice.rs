@@ -35,13 +35,13 @@ pub async fn view_without_to(s: &mut Stage) -> Result<()> {
     let said = backfill("daily", 1, "Only then drop the old view").await?;
     let steps = Vec::from_iter(said.lines().filter(|it| it.starts_with("  (")));
     expect(&said, &steps.len(), &5)?;
-    s.rebuild_command(&["daily", "--backfill"], 1, &steps).await?;
+    s.rebuild_command(&["backfill", "daily"], 1, &steps).await?;
 
     s.on_first(statement(steps[0], "CREATE TABLE")?).await?;
     s.on_first(&s.on_first(statement(steps[1], "SELECT")?).await?).await?;
     let instead = format!("table {db}.daily_data instead");
     backfill("daily_feed", 1, &instead).await?;
-    s.rebuild_command(&["daily_feed", "--backfill"], 1, &[&instead]).await?;
+    s.rebuild_command(&["backfill", "daily_feed"], 1, &[&instead]).await?;
     s.env.cluster.create_distributed(db, "daily_all", "daily_data", "rand()").await?;
     backfill("daily_all", 1, &instead).await?;
     backfill("daily_data", 0, "has the rows of its views").await?;

@@ -62,10 +62,10 @@ pub async fn under_writers(s: &mut Stage) -> Result<()> {
     s.on_first(&format!("INSERT INTO {{db}}.spread (id) SETTINGS prefer_localhost_replica = 0 SELECT number FROM numbers({ROWS}, 10)")).await?;
     s.weigh(&[]).await?;
     let writers = writers(s).await?;
-    s.rebuild_command(&["events", "--rebalance"], 1, &["MixedReads"]).await?;
+    s.rebuild_command(&["rebalance", "events"], 1, &["MixedReads"]).await?;
     let alike = format!("rebalance them too: {}.clicks", s.database);
     s.rebuild_command(
-        &["events", "--rebalance", "--accept", "MixedReads"],
+        &["rebalance", "events", "--accept", "MixedReads"],
         0,
         &[&alike, "could be wrong for at most"],
     )

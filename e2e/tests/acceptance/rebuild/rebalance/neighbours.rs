@@ -85,7 +85,7 @@ pub async fn empty_a_shard(s: &mut Stage) -> Result<()> {
     s.create("MATERIALIZED VIEW", "stray_view", "TO {db}.stray AS SELECT series FROM {db}.daily").await?;
     let before = answers(s).await?;
     let first =
-        ["samples", "--rebalance", "--accept", "MixedReads,RepeatedInserts", "--yes", "--max-pause", "60s"];
+        ["rebalance", "samples", "--accept", "MixedReads,RepeatedInserts", "--yes", "--max-pause", "60s"];
     let said = text(&s.run_rebuild(&first).await?);
     expect(&said, &said.contains("stray must follow, and would be refused: no Distributed table"), &true)?;
     let start = format!(": rebalance {}.", s.database);
@@ -94,7 +94,8 @@ pub async fn empty_a_shard(s: &mut Stage) -> Result<()> {
     );
     expect(&said, &commands.len(), &3)?;
     for command in commands {
-        s.rebuild_command(&Vec::from_iter(command.split(' ').chain(["--rebalance"])), 0, &[]).await?;
+        s.rebuild_command(&Vec::from_iter(["rebalance"].into_iter().chain(command.split(' '))), 0, &[])
+            .await?;
     }
     expect("the answers across the shards", &answers(s).await?, &before)?;
     let left = "SELECT groupUniqArray(table) FROM system.parts WHERE database = '{db}' AND active AND rows > 0 AND position(table, '__') = 0";
@@ -106,8 +107,8 @@ pub async fn empty_a_shard(s: &mut Stage) -> Result<()> {
 pub async fn backfill_of_moved_keys(s: &mut Stage) -> Result<()> {
     metrics(s, [&[1, 0], &[]]).await?;
     let before = s.on_first(READS[1]).await?;
-    s.rebuild_command(&["samples", "--rebalance", "--accept", "MixedReads,RepeatedInserts"], 0, &[]).await?;
-    let backfill = ["daily", "--backfill", "--accept", "RepeatedInserts"];
+    s.rebuild_command(&["rebalance", "samples", "--accept", "MixedReads,RepeatedInserts"], 0, &[]).await?;
+    let backfill = ["backfill", "daily", "--accept", "RepeatedInserts"];
     s.rebuild_command(&backfill, 0, &[]).await?;
     expect("the rollup across the shards", &s.on_first(READS[1]).await?, &before)?;
     s.everywhere_gives("SELECT uniqExact(series % 2) FROM {db}.daily", "1").await?;
