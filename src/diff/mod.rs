@@ -27,7 +27,7 @@ pub(crate) use rules::filter::Filter;
 pub(crate) use rules::pair::Pair;
 pub(crate) use rules::plan::Options;
 pub(crate) use rules::sql::SERVER;
-pub(crate) use rules::table::{Listed, Storage, inner_names};
+pub(crate) use rules::table::{Expiry, Listed, Storage, deleting, inner_names};
 pub(crate) use rules::text::{elements, has_outer, split};
 pub(crate) use site::{Reach, Site};
 
@@ -200,13 +200,6 @@ impl<'a> Run<'a> {
             self.columns.extend(side.table.columns.iter().map(|it| it.name.clone()));
             if side.cluster.policies.is_none() {
                 self.warn(format!("your login may not list the row policies of {}. It needs SHOW ROW POLICIES and SELECT on system.row_policies", side.cluster.session.label()));
-            }
-            if side.table.storage == Storage::Elsewhere && side.cluster.servers.iter().any(|it| it.shard > 1)
-            {
-                self.warn(format!(
-                    "{} was read on one server, so of a local table it shows only one shard",
-                    side.table.shown()
-                ));
             }
         }
         let (name, tell) = (sides.right.table.shown(), self.tell);

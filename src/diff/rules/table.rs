@@ -1,5 +1,6 @@
 //! What a comparison needs to know of one table: how its engine merges rows, its keys, its columns and its TTLs.
 
+use super::states::State;
 use super::text::{changes_by_itself, elements, has_outer, reads, rewritten, split};
 use publication_protocol::sql::aliases;
 use publication_protocol::sql::data_type::{Kind, Type};
@@ -10,15 +11,37 @@ use publication_protocol::sql::quoting::{identifier, literal};
 use serde::Deserialize;
 
 /// A SELECT takes the messages out of a table with one of these engines.
-const QUEUES: [&str; 6] = ["Kafka", "RabbitMQ", "NATS", "S3Queue", "AzureQueue", "FileLog"];
-const OTHER_STORES: [&str; 8] =
-    ["Log", "TinyLog", "StripeLog", "Memory", "Join", "Set", "EmbeddedRocksDB", "File"];
+const QUEUES: [&str; 7] = ["Kafka", "RabbitMQ", "NATS", "Pulsar", "S3Queue", "AzureQueue", "FileLog"];
+/// These engines keep no rows on their server. Any other one may, also if it is newer than this list.
+const WITHOUT_ROWS: &str = "View MaterializedView LiveView Dictionary Null Merge Buffer Alias Loop Distributed Remote RemoteSecure \
+    Proxy StorageProxy GenerateRandom FuzzJSON FuzzQuery Obfuscate Executable ExecutablePool URL S3 GCS OSS COSN HDFS Hive Azure \
+    AzureBlobStorage Iceberg IcebergS3 IcebergAzure IcebergHDFS DeltaLake DeltaLakeS3 DeltaLakeAzure Hudi Paimon PaimonS3 PaimonAzure \
+    PaimonHDFS MySQL PostgreSQL MaterializedPostgreSQL ExternalDistributed MongoDB Redis ODBC JDBC MSSQL Oracle BigQuery Elasticsearch \
+    YTsaurus ArrowFlight";
+
+/// The names of the engines that read another system begin with one of these.
+const OTHER_SYSTEMS: [&str; 14] = [
+    "MySQL",
+    "PostgreSQL",
+    "MongoDB",
+    "Redis",
+    "ODBC",
+    "JDBC",
+    "URL",
+    "S3",
+    "GCS",
+    "Azure",
+    "HDFS",
+    "Iceberg",
+    "DeltaLake",
+    "Hudi",
+];
 
 /// Where the rows of a table with some engine are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Storage {
     MergeTree,
-    /// Each server stores rows, with another engine than a MergeTree.
+    /// Each server stores rows, or may, with another engine than a MergeTree.
     OtherEngine,
     /// All servers read the same rows from Keeper.
     Keeper,
@@ -31,10 +54,12 @@ impl Storage {
     pub(crate) fn of(engine: &str) -> Self {
         match engine {
             _ if engine.ends_with("MergeTree") => Self::MergeTree,
-            _ if OTHER_STORES.contains(&engine) => Self::OtherEngine,
             _ if QUEUES.contains(&engine) => Self::Queue,
             "KeeperMap" => Self::Keeper,
-            _ => Self::Elsewhere,
+            _ if engine.starts_with("System") || WITHOUT_ROWS.split(' ').any(|it| it == engine) => {
+                Self::Elsewhere
+            }
+            _ => Self::OtherEngine,
         }
     }
 
@@ -121,11 +146,7 @@ impl Column {
 
     /// Gives what is compared of a value of this column. That is the result of an aggregate state, or the members of a bitmap.
     pub(in crate::diff) fn compared(&self, value: &str) -> String {
-        match Type::parse(&self.data_type).arguments.first().map(String::as_str) {
-            _ if !self.is_state() => value.to_owned(),
-            Some("groupBitmap") => format!("arraySort(bitmapToArray({value}))"),
-            _ => format!("finalizeAggregation({value})"),
-        }
+        State::of(&Type::parse(&self.data_type)).map_or_else(|| value.to_owned(), |it| it.result(value))
     }
 
     pub(super) fn is_stored(&self) -> bool {
@@ -144,7 +165,7 @@ impl Column {
 
 /// A TTL that deletes rows.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Expiry {
+pub(crate) struct Expiry {
     pub at: String,
     pub condition: Option<String>,
 }
@@ -155,6 +176,8 @@ pub(in crate::diff) struct Table {
     pub name: TableName,
     pub storage: Storage,
     pub is_replicated: bool,
+    /// It may show the rows of local tables, as a view does, and so only those of one shard.
+    pub may_read_local_tables: bool,
     pub merging: Merging,
     /// It is a plain MergeTree, whose rows no merge changes.
     pub is_plain: bool,
@@ -218,6 +241,8 @@ impl Table {
             name,
             storage: Storage::of(&listed.engine),
             is_replicated: listed.engine.ends_with("MergeTree") && family != listed.engine,
+            may_read_local_tables: Storage::of(&listed.engine) == Storage::Elsewhere
+                && !OTHER_SYSTEMS.iter().any(|it| listed.engine.starts_with(it)),
             merging,
             is_plain: family == "MergeTree",
             version_of_deletes: (family == "ReplacingMergeTree" && engine.own_arguments().len() == 2)
@@ -283,7 +308,8 @@ impl Table {
     }
 }
 
-fn deleting(ttl: &str) -> Vec<Expiry> {
+/// Gives the rules of a TTL that delete.
+pub(crate) fn deleting(ttl: &str) -> Vec<Expiry> {
     let rules = split(ttl, |word| word == ",").into_iter();
     let rules = rules.filter(|rule| !rule.is_empty() && !has_outer(rule, &["TO", "RECOMPRESS"]));
     let parsed = rules.map(|rule| {

@@ -9,6 +9,7 @@ use crate::rebuild::table::column::Column;
 use crate::rebuild::table::expression::reads;
 use crate::rebuild::table::narrow_sum::NarrowSum;
 use crate::rebuild::table::side::{Family, Side};
+use crate::rebuild::variants::replicate::shared;
 use crate::sql::data_type::type_holds;
 use crate::sql::quoting::identifier;
 use crate::types::code::ErrorCode;
@@ -47,6 +48,9 @@ pub enum Scan {
     /// Finds different rows, such as a view's results in a backfill, with the same key and the same highest version. The order of their
     /// inserts would decide which one survives (Y-12).
     Unordered { key: Vec<Value>, version: Value },
+    /// In a union, finds rows of different copies of a shard that agree in `key` and in `columns`. Such rows also agree in `indexed`,
+    /// by which a server finds them without reading the whole table (Y-21).
+    Shared { key: Vec<String>, columns: Vec<Column>, indexed: Vec<String> },
 }
 
 impl Scan {
@@ -54,6 +58,13 @@ impl Scan {
     pub(crate) fn of_narrow_sums(mapping: &Mapping, identity: Both<Vec<String>>) -> Option<Self> {
         let sums = NarrowSum::all(&mapping.new, |it| mapping.on_old(&identifier(&it.name)));
         (!sums.is_empty()).then_some(Self::Overflows { identity, sums })
+    }
+
+    /// Gives the scan for an old sorting key that has rows in several partitions, or `None` if the new table lacks a column for it.
+    pub(crate) fn of_revived_rows(mapping: &Mapping) -> Option<Self> {
+        let value = |old: &String| Some(Value { old: old.clone(), new: mapping.on_new(old)? });
+        let key = mapping.old.sorting_key.iter().map(value).collect::<Option<_>>()?;
+        Some(Self::Split { key, element: value(&mapping.old.partition_id())? })
     }
 
     /// Gives the error with which the rebuild fails if this scan finds rows. `listing` is a query with which the user can list their
@@ -66,7 +77,9 @@ impl Scan {
         listing: Option<String>,
     ) -> Finding {
         let accept = "add Deduplication to spec.accept";
+        let listing = listing.map(|query| format!(". This lists the keys: {query}")).unwrap_or_default();
         let why = match self {
+            Self::Shared { key, .. } => return shared::found_by_the_scan(!key.is_empty(), &listing),
             Self::Unordered { .. } => format!(
                 "a view gives different rows with the same key and version, and the order of their inserts is unknown; use a version that tells them apart, or {accept}"
             ),
@@ -97,6 +110,9 @@ impl Scan {
                 Vec::from_iter(sums.iter().map(|it| it.column.as_str())).join(", ")
             ),
             Self::Hidden { .. } => format!("the new is_deleted column would hide rows that the target shows; if that is meant, {accept}"),
+            Self::Split { .. } if !mapping.new.merges_rows() => {
+                "a sorting key has rows in several partitions, and a MergeTree would show those that FINAL hides; DELETE the outdated rows, or add RepeatedRows to spec.accept".to_owned()
+            }
             Self::Split { element, .. } => format!(
                 "rows with the same old key differ in {}, so an update or a tombstone would miss its row; leave that out of the new keys",
                 columns_in(mapping, [&element.new])
@@ -107,7 +123,6 @@ impl Scan {
             ),
             Self::Reordered { .. } => format!("the new version column would keep another row of a key than the target does; if that is meant, {accept}"),
         };
-        let listing = listing.map(|query| format!(". This lists the keys: {query}")).unwrap_or_default();
         Rule::Y11.blocks(ErrorCode::RowCountMismatch, format!("candidate: on {server}, {why}{listing}"))
     }
 }
@@ -276,16 +291,8 @@ impl<'a> Identities<'a> {
                 "later rows with the same new keys will merge, also where the old table would keep them apart".to_owned(),
             );
         }
-        let spans_partitions =
-            |side: &Side| side.partition_key.iter().any(|it| !side.follows_from(it, &side.sorting_key));
         if new.merges_rows() && old.partition_key != new.partition_key && spans_partitions(new) {
             warnings.push("rows merge only within a partition, and the new PARTITION BY can separate the rows of one sorting key".to_owned());
-        }
-        if old.merges_rows() && !new.merges_rows() && spans_partitions(old) {
-            warnings.push(
-                "rows with the same sorting key in different partitions are all kept, as merges keep them"
-                    .to_owned(),
-            );
         }
         warnings
     }
@@ -301,6 +308,18 @@ impl<'a> Identities<'a> {
     fn of_new(&self, expression: &str) -> Value {
         Value { old: self.mapping.on_old(expression), new: expression.to_owned() }
     }
+}
+
+/// Whether rows with the same sorting key can be in different partitions.
+fn spans_partitions(table: &Side) -> bool {
+    table.partition_key.iter().any(|element| !table.follows_from(element, &table.sorting_key))
+}
+
+/// Whether the new table may show a row that FINAL hides in the old one. There a row also replaces or cancels one in another partition,
+/// but a plain MergeTree gets the result of each partition by itself.
+pub(crate) fn may_revive_rows(mapping: &Mapping) -> bool {
+    let Mapping { old, new, .. } = mapping;
+    (old.family == Family::Replacing || old.sign().is_some()) && !new.merges_rows() && spans_partitions(old)
 }
 
 /// Whether a key such as `toYYYYMM(at)` is the same in both tables, although `at` may have become wider.
