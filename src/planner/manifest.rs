@@ -1,9 +1,7 @@
 //! The manifest of `plan`: read strictly, since the API server is not asked.
 
 use super::placement;
-use crate::api::{
-    self, ClusterPublication, ClusterPublicationSpec, Decode, ExtendedPublication, PublicationAdditions,
-};
+use crate::api::{self, ClusterPublication};
 use crate::cluster_access::{invocation, names, rows};
 use crate::kubernetes::scope;
 use kube::CustomResourceExt;
@@ -13,29 +11,14 @@ use publication_protocol::types::finding::Finding;
 use publication_protocol::types::rule::Rule;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 const KIND: &str = "ClusterPublication";
 const NAME_BYTES_MAX: usize = 253;
 const DEADLINE_SECONDS_MAX: i64 = 2_592_000;
 
 /// The one ClusterPublication of a YAML or JSON text; other documents in it are passed over.
-///
-/// # Errors
-/// `SPEC_INVALID`, naming field and rule. A field that [`ClusterPublication`] cannot hold is refused, not dropped.
 pub fn parse(text: &str) -> Result<ClusterPublication, Vec<Finding>> {
-    let object = parse_extended(text)?;
-    match object.added_fields() {
-        None => Ok(object.into_released()),
-        Some(_) => Err(vec![invalid("spec: has fields that only parse_extended returns".to_owned())]),
-    }
-}
-
-/// Like [`parse`], with every field of the CRD.
-///
-/// # Errors
-/// `SPEC_INVALID`, naming field and rule.
-pub fn parse_extended(text: &str) -> Result<ExtendedPublication, Vec<Finding>> {
     let mut found = documents(text).map_err(|finding| vec![finding])?;
     found.retain(|document| document["kind"] == KIND);
     let [value] = found.as_slice() else {
@@ -94,24 +77,17 @@ fn as_kubectl_sends(value: &mut Value) {
     }
 }
 
-pub(super) fn publication(value: &Value) -> Result<ExtendedPublication, Vec<Finding>> {
+pub(super) fn publication(value: &Value) -> Result<ClusterPublication, Vec<Finding>> {
     if value["kind"] != KIND {
         return Err(vec![invalid(format!("kind: must be {KIND} or PublicationSet"))]);
     }
     check_fields(value, api::spec_schema::<ClusterPublication>()).map_err(|why| vec![why])?;
-    ExtendedPublication::decode(value).map_err(|error| {
-        let fields = wrong_fields(&value["spec"]);
-        let whole = || invalid(format!("the object is invalid: {error}"));
-        if fields.is_empty() { vec![whole()] } else { fields }
-    })
+    api::decode(value).map_err(|error| vec![invalid(readable(&error))])
 }
 
-/// An object of a kind whose struct has all of its fields.
 pub(super) fn object<K: CustomResourceExt + DeserializeOwned>(value: &Value) -> Result<K, Finding> {
-    let spec =
-        |mut crd: Value| crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"].take();
-    check_fields(value, serde_json::to_value(K::crd()).map(spec))?;
-    K::deserialize(value).map_err(|error| invalid(format!("the object is invalid: {error}")))
+    check_fields(value, api::spec_schema::<K>())?;
+    api::decode(value).map_err(|error| invalid(readable(&error)))
 }
 
 /// Refuses another API version, and a field that the spec's schema lacks.
@@ -139,25 +115,8 @@ fn unknown_field(path: &str, value: &Value, schema: &Value) -> Option<String> {
     }
 }
 
-/// serde does not say where it stopped: each field is tried by itself among good ones.
-fn wrong_fields(spec: &Value) -> Vec<Finding> {
-    let good =
-        json!({"clusterRef": {"name": "a"}, "database": "a", "target": "a", "candidate": "a", "rows": {}});
-    let reads =
-        |spec: &Value| ClusterPublicationSpec::deserialize(spec).and(PublicationAdditions::deserialize(spec));
-    let required = good.as_object().into_iter().flatten().map(|(field, _)| field.as_str());
-    let missing = required.filter(|field| spec.get(field).is_none());
-    let missing = missing.map(|field| invalid(format!("spec.{field}: is missing")));
-    let wrong = spec.as_object().into_iter().flatten().filter_map(|(field, value)| {
-        let mut tried = good.clone();
-        tried[field] = value.clone();
-        reads(&tried).err().map(|error| invalid(format!("spec.{field}: {}", readable(&error))))
-    });
-    missing.chain(wrong).collect()
-}
-
 /// Types of this program's language are no words for people.
-fn readable(error: &serde_json::Error) -> String {
+fn readable(error: &impl ToString) -> String {
     let number = format!("expected a whole number up to {}", i64::MAX);
     let rows = "expected a mapping, as in {exact: 5}";
     error.to_string().replace("expected i64", &number).replace("expected struct RowExpectation", rows)

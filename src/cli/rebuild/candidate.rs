@@ -137,11 +137,11 @@ async fn distributed(subject: &Subject<'_>, session: &Session) -> Result<Rebalan
             database: (only.database != table.database).then(|| only.database.clone()),
         }),
         (_, []) => Err(Stop::Refused(format!(
-            "--rebalance: no Distributed table is over {}. Create one with the sharding key that the rows are to follow",
+            "no Distributed table is over {}. Create one with the sharding key that the rows are to follow",
             table.name()
         ))),
         _ => Err(Stop::Refused(format!(
-            "--rebalance: several Distributed tables are over {}. Name one of them instead: {}",
+            "several Distributed tables are over {}. Name one of them instead: {}",
             table.name(),
             Vec::from_iter(all.iter().map(Table::name)).join(", ")
         ))),
@@ -153,7 +153,7 @@ fn replaced_table<'a>(subject: &'a Subject<'_>) -> Result<&'a str, Stop> {
     let all = published(&subject.publications);
     let found = all.last().and_then(|(_, last)| {
         let (_, rebuild) =
-            all.iter().rfind(|(it, its)| it.additions().rebuild.is_some() && uuid(its) == uuid(last))?;
+            all.iter().rfind(|(it, its)| it.spec.rebuild.is_some() && uuid(its) == uuid(last))?;
         last.retained.iter().find(|kept| Some(&kept.operation_id) == rebuild.operation_id.as_ref())
     });
     let mut statuses = subject.rebuilds.iter().flat_map(|it| &it.status).filter(|it| !it.copies.is_empty());

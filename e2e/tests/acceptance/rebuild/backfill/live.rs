@@ -57,7 +57,7 @@ pub async fn under_writers(s: &mut Stage) -> Result<()> {
     let writers = s.writers(&["spread", "buffered", "nothing"]).await?;
     let next = format!("may need a backfill next: {}.grand", s.database);
     s.rebuild_command(
-        &["totals", "--backfill", "--accept", "StaleViews"],
+        &["backfill", "totals", "--accept", "StaleViews"],
         0,
         &[&next, "has the rows of its views"],
     )
