@@ -295,26 +295,3 @@ fn files_of_the_command_line_import_only_earlier_ones() {
     let order = [helpers, commands, "parser completion"].join(" ");
     assert_order("src/cli", "crate::cli::", &Vec::from_iter(order.split(' ')));
 }
-
-/// The paths of release 0.1.0, such as `publication_protocol::facade`, lead to no file.
-#[test]
-fn only_the_tests_of_released_interfaces_use_the_old_paths() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let folders = BTreeSet::from_iter(children(&root.join("protocol/src")).iter().map(|it| stem(it)));
-    let mut files =
-        Vec::from_iter(["src", "tests", "e2e/src", "e2e/tests", "protocol/tests"].map(|it| root.join(it)));
-    let mut imported = BTreeSet::new();
-    while let Some(file) = files.pop() {
-        if ["released", "compile_fail", "layers"].contains(&stem(&file).as_str()) {
-            continue;
-        }
-        if file.is_dir() {
-            files.extend(children(&file));
-        } else if file.extension().is_some_and(|it| it == "rs") {
-            let own = segments_after(&std::fs::read_to_string(&file).unwrap(), "publication_protocol::");
-            assert!(own.is_subset(&folders), "{} imports {own:?}", file.display());
-            imported.extend(own);
-        }
-    }
-    assert!(imported.contains("types"));
-}

@@ -39,10 +39,3 @@ pub mod driver;
 pub mod fuzzing;
 #[cfg(test)]
 mod model;
-mod released;
-
-pub use driver::repair;
-pub use observation::database;
-pub use released::*;
-pub use strategy::planned_statements;
-pub use types::rule;

@@ -1,6 +1,7 @@
 //! What the compiler must refuse, so that no reviewer has to.
 
-use publication_protocol::authority::{CasResult, DispatchPermit, PendingCas, Redeemed};
+use publication_protocol::authority::{DispatchPermit, PendingCas, Redeemed};
+use publication_protocol::driver::PortCall;
 
 // proves: C-6, C-12
 #[test]
@@ -32,8 +33,8 @@ fn permits_exist_in_memory_only_and_once() {
     lacks!(Redeemed: serde::Serialize);
     lacks!(Redeemed: serde::de::DeserializeOwned);
     // Nor by way of what holds one, or of what becomes one.
-    lacks!(CasResult: Clone);
-    lacks!(CasResult: serde::Serialize);
+    lacks!(PortCall: Clone);
+    lacks!(PortCall: serde::Serialize);
     lacks!(PendingCas: Default);
     lacks!(PendingCas: serde::de::DeserializeOwned);
 }

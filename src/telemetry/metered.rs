@@ -112,16 +112,11 @@ impl<P: ControlTable + Sync> ControlTable for Metered<'_, P> {
     }
 }
 
-#[deny(clippy::missing_trait_methods, reason = "the defaults are for released programs, and do nothing")]
 impl<P: Ddl + Sync> Ddl for Metered<'_, P> {
-    async fn send(&self, permit: DispatchPermit, order: &Order) -> SendOutcome {
-        self.dispatch(permit, order).await.0
-    }
-
-    async fn dispatch(&self, permit: DispatchPermit, order: &Order) -> (SendOutcome, Option<Refusal>) {
+    async fn send(&self, permit: DispatchPermit, order: &Order) -> (SendOutcome, Option<Refusal>) {
         let (kind, epoch) = (permit.action(), permit.epoch());
         tracing::info!(kind = kind.as_str(), epoch, "sending a statement");
-        let (outcome, refusal) = self.port.dispatch(permit, order).await;
+        let (outcome, refusal) = self.port.send(permit, order).await;
         let answer = Dispatched::of(&outcome);
         tracing::info!(
             kind = kind.as_str(),

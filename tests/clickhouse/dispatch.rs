@@ -8,8 +8,9 @@ use publication_protocol::admission::preflight::{
 use publication_protocol::authority::control_table::FacadeSeen;
 use publication_protocol::authority::read::AuthorityRead;
 use publication_protocol::authority::{DispatchPermit, Mutation, MutationAnswer, MutationOutcome, Now};
+use publication_protocol::driver::examination::{Answer, Read};
 use publication_protocol::driver::ports::{Ddl, Order, SendOutcome};
-use publication_protocol::driver::{Call, Driver, Input, Memory, Tick};
+use publication_protocol::driver::{Driver, Memory, PortAnswer, PortCall, Tick};
 use publication_protocol::observation::generation::{Replication, TableFact, TableRow, table_fact};
 use publication_protocol::observation::inventory::{ClusterRow, Inventory, Member};
 use publication_protocol::observation::members::{Health, MemberAnswer, MembersAnswer};
@@ -130,31 +131,38 @@ fn permit() -> (DispatchPermit, Order) {
     let root = RootId::draw(&Random([9; 32]));
     let mut driver = Driver::new(intent(names(), root, 1_000), Memory::default());
     let mut stored: Option<VersionedRow> = None;
-    let mut input = Input::Begin;
+    let mut input = PortAnswer::Begin;
     for step in 0..32 {
         let tick = Tick {
             now: Now { boot_ms: BEGUN_MS, wall_ms: BEGUN_MS },
             random: Random([step; 32]),
             stopping: false,
         };
-        input = match driver.next(input, &tick) {
-            Call::ReadSlot(_) => Input::Slot(AuthorityRead {
+        input = match driver.step(input, &tick) {
+            PortCall::ReadRecord(_) => PortAnswer::Record(AuthorityRead {
                 facades: servers()
                     .map(|server| (server, FacadeSeen::of("publication", root, &inventory())))
                     .to_vec(),
                 rows: servers().map(|server| (server, stored.clone())).to_vec(),
                 failures: vec![],
             }),
-            Call::Members(_) => Input::Members(members()),
-            Call::Preflight(ask) => Input::Preflight(preflight(&ask)),
-            Call::Mutate(_, mutation) => {
-                stored = Some(apply(stored, mutation));
-                Input::Mutated(MutationAnswer { outcome: MutationOutcome::Acknowledged, transport_calls: 1 })
+            PortCall::Members { .. } | PortCall::States(_) => {
+                PortAnswer::Members { members: members(), activity: None, further: Vec::new() }
             }
-            Call::ReadExact(server, _) => Input::Exact(Some((server, stored.clone()))),
-            Call::Scan(..) => Input::Scan(Ok(vec![])),
-            Call::Witness(..) => Input::Witnessed(true),
-            Call::Send(permit, order) => return (permit, order),
+            PortCall::Examine(Read::Preflight(ask)) => {
+                PortAnswer::Examined(Answer::Preflight(preflight(&ask)))
+            }
+            PortCall::Mutate(_, mutation) => {
+                stored = Some(apply(stored, mutation));
+                PortAnswer::Mutated(MutationAnswer {
+                    outcome: MutationOutcome::Acknowledged,
+                    transport_calls: 1,
+                })
+            }
+            PortCall::ReadExact(server, _) => PortAnswer::Exact(Some((server, stored.clone()))),
+            PortCall::Scan { .. } => PortAnswer::Scan(Ok(vec![])),
+            PortCall::Witness(..) => PortAnswer::Witnessed(true),
+            PortCall::Send(permit, order) => return (permit, order),
             other => panic!("not on the way to a dispatch: {other:?}"),
         };
     }
@@ -183,7 +191,7 @@ const LATE_MS: u64 = BEGUN_MS + DISPATCH_PERMIT_MS_MAX + 1;
 async fn send(port: u16, clock: Clock, order: Option<Order>) -> SendOutcome {
     let (permit, own) = permit();
     assert_eq!(permit.server(), &server_uuid());
-    DistributedDdl::new(connection(port), clock).send(permit, &order.unwrap_or(own)).await
+    DistributedDdl::new(connection(port), clock).send(permit, &order.unwrap_or(own)).await.0
 }
 
 /// Exceptions that an initiator answers with while the statement is queued, or no longer is (K12, K13, K19).

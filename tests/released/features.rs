@@ -3,7 +3,7 @@
 use super::records::raw;
 use super::{BACKFILLS, FEATURES, IMPORTS, LEDGERS, REBUILDS, TAILS, UNIONS, stored_by, text};
 use publication_operator::receipts::DOCUMENT_KEY;
-use publication_protocol::facade::FacadeBinding;
+use publication_protocol::authority::control_table::FacadeBinding;
 use publication_protocol::receipt::{ExtendedDocument, account, verify_extended};
 use publication_protocol::record::{Extension, Record};
 use std::collections::BTreeSet;

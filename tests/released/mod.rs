@@ -1,5 +1,7 @@
 //! What the releases stored (`tests/fixtures`) still works.
 
+#[path = "../../protocol/tests/support/fake_catalog.rs"]
+mod fake_catalog;
 mod features;
 mod fixtures;
 mod objects;

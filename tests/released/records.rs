@@ -2,10 +2,10 @@
 
 use super::{fixture, stored, text};
 use publication_operator::clickhouse::probe::Facade;
-use publication_protocol::facade::FacadeBinding;
-use publication_protocol::phase::Phase;
+use publication_protocol::authority::control_table::FacadeBinding;
 use publication_protocol::receipt::account;
 use publication_protocol::record::{RawRow, Record, Slot};
+use publication_protocol::types::phase::Phase;
 use serde_json::Value;
 use std::collections::BTreeSet;
 

@@ -3,14 +3,14 @@
 use super::records::slots;
 use super::servers::{Servers, Tables};
 use super::{stored, text};
-use publication_protocol::driver::{End, Memory, Report};
-use publication_protocol::intent::Intent;
-use publication_protocol::limits::Deadlines;
-use publication_protocol::phase::Phase;
-use publication_protocol::preflight::Accepted;
-use publication_protocol::publisher::{Ports, pass};
+use publication_protocol::admission::preflight::Accepted;
+use publication_protocol::driver::intent::Intent;
+use publication_protocol::driver::publisher::{Ports, drive};
+use publication_protocol::driver::{Driver, End, Memory, Report};
 use publication_protocol::record::{Record, Slot};
-use publication_protocol::sqltext::Ddl;
+use publication_protocol::sql::parse::Ddl;
+use publication_protocol::types::limits::Deadlines;
+use publication_protocol::types::phase::Phase;
 
 const PASSES_MAX: usize = 10;
 
@@ -41,10 +41,10 @@ fn intent(slot: &Slot) -> Intent {
 async fn resume(slot: &Slot, servers: &Servers) -> Report {
     let ports =
         Ports { control: servers, catalog: servers, ddl: servers, owners: servers, environment: servers };
-    let mut report = pass(intent(slot), Memory::default(), &ports, || false).await;
+    let mut report = drive(&mut Driver::new(intent(slot), Memory::default()), &ports, || false, |_| {}).await;
     for _ in 0..PASSES_MAX {
         if report.end == End::Waiting {
-            report = pass(intent(slot), report.memory, &ports, || false).await;
+            report = drive(&mut Driver::new(intent(slot), report.memory), &ports, || false, |_| {}).await;
         }
     }
     report

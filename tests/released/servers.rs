@@ -1,21 +1,25 @@
 //! Servers in memory, in the state that a stored record describes. Real servers cannot take the record's hosts, ports and DDL
 //! entries; the suite `upgrade` covers them with records that the released operator writes on the spot.
 
+use super::fake_catalog::{FakeCatalog, catalog_port};
+use publication_protocol::admission::preflight::{
+    Grant, Limits, MemberFacts, PreflightAnswer, PreflightAsk, ReplicaSet, TableUse,
+};
+use publication_protocol::authority::control_table::FacadeSeen;
+use publication_protocol::authority::local::{LocalOutcome, LocalPermit};
+use publication_protocol::authority::read::AuthorityRead;
+use publication_protocol::authority::refusal::Refusal;
 use publication_protocol::authority::{DispatchPermit, Mutation, MutationAnswer, MutationOutcome, Now};
-use publication_protocol::facade::FacadeSeen;
-use publication_protocol::generation::{GenerationIdentity, TableFact};
-use publication_protocol::identity::{CorrelationToken, Random, RootId, ServerUuid};
-use publication_protocol::inventory::{ClusterRow, Member};
-use publication_protocol::ports::{
-    AuthorityRead, Catalog, ControlTable, Ddl, Environment, Health, MemberAnswer, MembersAnswer, MembersAsk,
-    Order, Owners, ReadFailure, SendOutcome,
-};
-use publication_protocol::preflight::{
-    Backlog, Grant, Limits, MemberFacts, PreflightAnswer, PreflightAsk, ReplicaSet, TableUse,
-};
-use publication_protocol::queue::{ExceptionText, QueueRow};
+use publication_protocol::driver::ports::{ControlTable, Ddl, Environment, Order, Owners, SendOutcome};
+use publication_protocol::observation::backlog::Backlog;
+use publication_protocol::observation::failure::ReadFailure;
+use publication_protocol::observation::generation::{GenerationIdentity, TableFact};
+use publication_protocol::observation::inventory::{ClusterRow, Member};
+use publication_protocol::observation::members::{Health, MemberAnswer, MembersAnswer, MembersAsk};
+use publication_protocol::observation::queue::{ExceptionText, QueueRow};
 use publication_protocol::record::{Owner, Payload, Slot, VersionedRow};
-use publication_protocol::sqltext::{Ddl as Kind, Statement, TableName};
+use publication_protocol::sql::parse::{Ddl as Kind, Statement, TableName};
+use publication_protocol::types::identity::{CorrelationToken, Random, RootId, ServerUuid};
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard};
 
@@ -161,7 +165,7 @@ impl ControlTable for Servers {
     }
 }
 
-impl Catalog for Servers {
+impl FakeCatalog for Servers {
     async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
         let replicas = self.members().len() as u64;
         let healthy = Health {
@@ -252,11 +256,13 @@ impl Catalog for Servers {
     }
 }
 
+catalog_port!(Servers);
+
 impl Ddl for Servers {
-    async fn send(&self, permit: DispatchPermit, order: &Order) -> SendOutcome {
+    async fn send(&self, permit: DispatchPermit, order: &Order) -> (SendOutcome, Option<Refusal>) {
         self.run(permit.token(), &order.statement, None, &BTreeMap::new());
         self.state().sent.push(order.statement.ddl.clone());
-        SendOutcome::Answered
+        (SendOutcome::Answered, None)
     }
 
     async fn scan(&self, _: &str, tokens: &[CorrelationToken]) -> Result<Vec<QueueRow>, ReadFailure> {
@@ -266,6 +272,19 @@ impl Ddl for Servers {
 
     async fn backlog(&self, _: &str) -> Result<Vec<Backlog>, ReadFailure> {
         Ok(Vec::new())
+    }
+
+    async fn scan_on(
+        &self,
+        _: &ServerUuid,
+        _: &str,
+        _: &[CorrelationToken],
+    ) -> Result<Vec<QueueRow>, ReadFailure> {
+        Err(ReadFailure::Unavailable)
+    }
+
+    async fn send_local(&self, permits: Vec<LocalPermit>) -> Vec<LocalOutcome> {
+        vec![LocalOutcome::NotSent; permits.len()]
     }
 }
 

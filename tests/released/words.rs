@@ -2,11 +2,11 @@
 //! renaming a variant would change them.
 
 use publication_operator::api::{self, ConditionType, StatementResult, Word};
-use publication_protocol::classify::{Cause, Classification, CleanupBlock};
-use publication_protocol::code::ErrorCode;
-use publication_protocol::diagnose::StuckCause;
-use publication_protocol::identity::Action;
-use publication_protocol::phase::Phase;
+use publication_protocol::driver::diagnose::StuckCause;
+use publication_protocol::strategy::exchange::classify::{Cause, Classification, CleanupBlock};
+use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::identity::Action;
+use publication_protocol::types::phase::Phase;
 
 /// Later words follow the released ones.
 fn check(words: impl IntoIterator<Item = &'static str>, released: &str) {

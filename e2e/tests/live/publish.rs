@@ -8,8 +8,8 @@ use publication_operator::clickhouse::{Authority, Clock, DistributedDdl, MemberC
 use publication_protocol::authority::control_table::FacadeBinding;
 use publication_protocol::authority::{Mutation, Now};
 use publication_protocol::driver::ports::{ControlTable, Environment, Owners};
-use publication_protocol::driver::publisher::{Ports, pass};
-use publication_protocol::driver::{End, Memory};
+use publication_protocol::driver::publisher::{Ports, drive};
+use publication_protocol::driver::{Driver, End, Memory};
 use publication_protocol::record::Owner;
 use publication_protocol::types::identity::{Names, Random, RootId};
 use std::sync::Arc;
@@ -77,7 +77,7 @@ pub async fn publish(live: &Live, target: &str, with_predecessor: bool) {
     let mut memory = Memory::default();
     let mut passes = 0;
     loop {
-        let report = pass(wanted.clone(), memory, &ports, || false).await;
+        let report = drive(&mut Driver::new(wanted.clone(), memory), &ports, || false, |_| {}).await;
         if report.end == End::Succeeded {
             break;
         }

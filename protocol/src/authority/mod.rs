@@ -7,7 +7,7 @@ pub mod local;
 pub mod read;
 pub mod refusal;
 
-use crate::record::{FullRecord, FullSlot, RawRow, Slot, VersionedRow};
+use crate::record::{FullRecord, FullSlot, RawRow, VersionedRow};
 use crate::sql::parse::Statement;
 use crate::types::canonical::Digest;
 use crate::types::identity::{Action, CorrelationToken, ServerUuid};
@@ -103,24 +103,13 @@ impl MutationAnswer {
     }
 }
 
-/// Why a write does not count. These are the failures of [`CasResult`].
+/// Why a write does not count.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Unverified {
     Conflict,
     Refused,
     Unknown,
     NotSentOnce,
-}
-
-impl From<Unverified> for CasResult {
-    fn from(why: Unverified) -> Self {
-        match why {
-            Unverified::Conflict => Self::Conflict,
-            Unverified::Refused => Self::Refused,
-            Unverified::Unknown => Self::OutcomeUnknown,
-            Unverified::NotSentOnce => Self::OneShotViolation,
-        }
-    }
 }
 
 /// The server that answered, and its row if it has one. None if the read failed.
@@ -176,21 +165,6 @@ pub struct PendingCas {
     begun: Now,
 }
 
-/// C-5.
-#[derive(Debug)]
-pub enum CasResult {
-    /// Acknowledged and read back exactly; with a permit if it was a dispatching CAS.
-    Verified(Box<Slot>, Option<DispatchPermit>),
-    /// Somebody else was first.
-    Conflict,
-    /// The server refused the statement itself; nothing was written.
-    Refused,
-    /// Nothing can be concluded, and nothing is sent (C-7).
-    OutcomeUnknown,
-    /// The transport was called more or less than once.
-    OneShotViolation,
-}
-
 impl PendingCas {
     /// The INSERT of a first record (C-2), or the versioned update `from` a record (C-3). `statement` is what the permit will
     /// allow. Only a dispatching edge of the transition table has one.
@@ -224,17 +198,6 @@ impl PendingCas {
     /// The key, and the server that must be read: the one that was written to.
     pub fn exact_read(&self) -> (ServerUuid, String) {
         (self.expected.server.clone(), self.expected.row.target_key.clone())
-    }
-
-    /// Judges an answer before the exact read; `None` = read now.
-    pub fn after_answer(&self, answer: MutationAnswer) -> Option<CasResult> {
-        answer.acknowledged().err().map(CasResult::from)
-    }
-
-    /// C-3: judges the exact read that followed an acknowledgement. `read` is none when it failed.
-    pub fn after_read(self, read: Option<(ServerUuid, Option<VersionedRow>)>) -> CasResult {
-        self.verify(read)
-            .map_or_else(CasResult::from, |it| CasResult::Verified(Box::new(it.slot.base()), it.permit))
     }
 
     /// The only source of permits (C-6).

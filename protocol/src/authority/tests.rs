@@ -15,13 +15,12 @@ fn verified(write: impl Into<Write>, statement: Option<Statement>) -> Verified {
 // proves: C-4, C-5, C-7
 #[test]
 fn only_a_write_that_was_sent_once_and_acknowledged_is_read_back() {
-    let (cas, _) = PendingCas::new(None, prepared(2), None, server(1), now(0));
-    let after = |outcome, transport_calls| cas.after_answer(MutationAnswer { outcome, transport_calls });
-    assert!(after(MutationOutcome::Acknowledged, 1).is_none());
-    assert!(matches!(after(MutationOutcome::Acknowledged, 2), Some(CasResult::OneShotViolation)));
-    assert!(matches!(after(MutationOutcome::Conflict, 1), Some(CasResult::Conflict)));
-    assert!(matches!(after(MutationOutcome::Refused, 1), Some(CasResult::Refused)));
-    assert!(matches!(after(MutationOutcome::Unknown, 1), Some(CasResult::OutcomeUnknown)));
+    let after = |outcome, transport_calls| MutationAnswer { outcome, transport_calls }.acknowledged();
+    assert_eq!(after(MutationOutcome::Acknowledged, 1), Ok(()));
+    assert_eq!(after(MutationOutcome::Acknowledged, 2), Err(Unverified::NotSentOnce));
+    assert_eq!(after(MutationOutcome::Conflict, 1), Err(Unverified::Conflict));
+    assert_eq!(after(MutationOutcome::Refused, 1), Err(Unverified::Refused));
+    assert_eq!(after(MutationOutcome::Unknown, 1), Err(Unverified::Unknown));
 }
 
 // proves: G-3

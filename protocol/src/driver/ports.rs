@@ -38,7 +38,6 @@ pub struct Beside {
 
 /// The tables, and what was read beside them.
 #[derive(Debug, Default)]
-#[non_exhaustive]
 #[allow(missing_docs)]
 pub struct FirstReads {
     pub members: MembersAnswer,
@@ -87,99 +86,46 @@ pub trait Catalog {
     /// Reads; several queries, no snapshot.
     fn members(&self, ask: &MembersAsk) -> impl Future<Output = MembersAnswer> + Send;
     /// F, N-4: [`Self::members`] without the database's engine and the mutations, on which no replica's state depends.
-    fn states(&self, ask: &MembersAsk) -> impl Future<Output = MembersAnswer> + Send {
-        let members = self.members(ask);
-        async {
-            let mut answer = members.await;
-            for member in &mut answer.members {
-                member.database_engine = None;
-                member.health.iter_mut().for_each(|health| health.unfinished_mutations = 0);
-            }
-            answer
-        }
-    }
-    /// [`Self::members`]. The driver does not call it, and reads the record by itself afterwards.
-    fn members_then_slot(
-        &self,
-        ask: &MembersAsk,
-        _key: &str,
-    ) -> impl Future<Output = (MembersAnswer, Option<AuthorityRead>)> + Send {
-        let members = self.members(ask);
-        async { (members.await, None) }
-    }
-    /// [`Self::members`] with further reads, in fewer requests. With the default, the driver makes each read by itself.
-    #[doc(hidden)]
-    fn first_reads(
-        &self,
-        _ask: &MembersAsk,
-        _beside: &Beside,
-    ) -> impl Future<Output = Option<FirstReads>> + Send {
-        std::future::ready(None)
-    }
+    fn states(&self, ask: &MembersAsk) -> impl Future<Output = MembersAnswer> + Send;
+    /// [`Self::members`] with further reads, in fewer requests.
+    fn first_reads(&self, ask: &MembersAsk, beside: &Beside) -> impl Future<Output = FirstReads> + Send;
     /// What an admitted operation would run into later (B-4, B-7, B-9), each member at its own endpoint.
     fn preflight(&self, ask: &PreflightAsk) -> impl Future<Output = PreflightAnswer> + Send;
-    /// N-2, N-3: the writes in flight, each member at its own endpoint. A catalog that does not implement this reports none.
-    fn activity(&self) -> impl Future<Output = ActivityAnswer> + Send {
-        std::future::ready(ActivityAnswer::default())
-    }
-    /// P-5: where the candidate's rows belong, on each member. The default answers for none, which proves nothing.
-    fn layouts(&self, _ask: &LayoutAsk) -> impl Future<Output = LayoutAnswer> + Send {
-        std::future::ready(LayoutAnswer::default())
-    }
-    /// P-5: runs each scan on its server. The default runs none, which proves nothing.
-    fn misplaced_rows(&self, _scans: &[Scan]) -> impl Future<Output = ScanAnswer> + Send {
-        std::future::ready(ScanAnswer::default())
-    }
-    /// P-6: a `Replicated` database and its log. With a catalog that does not implement this, nothing is published there.
-    fn database(&self, _ask: &DatabaseAsk) -> impl Future<Output = DatabaseAnswer> + Send {
-        std::future::ready(DatabaseAnswer::unreadable())
-    }
-    /// the content version of a table, each member at its own endpoint. With the default no check ever passes.
-    fn contents(&self, _ask: &ContentAsk) -> impl Future<Output = ContentAnswer> + Send {
-        std::future::ready(ContentAnswer::default())
-    }
-    /// V-1: a table's copies and their parts, each member at its own endpoint. With the default nothing is ever placed.
-    fn copies(&self, _ask: &CopiesAsk) -> impl Future<Output = CopiesAnswer> + Send {
-        std::future::ready(CopiesAnswer::default())
-    }
-    /// T: the partitions of the tables, each member at its own endpoint. With the default no partition is ever replaced.
-    fn partitions(&self, _ask: &PartitionAsk) -> impl Future<Output = PartitionAnswer> + Send {
-        std::future::ready(PartitionAnswer::default())
-    }
-    /// G-3: the sizes and drop limits of what a target may retain. With the default no limit keeps a table from expiring.
-    #[doc(hidden)]
-    fn retained_sizes(&self, _database: &str, _target: &str) -> impl Future<Output = RetainedSizes> + Send {
-        std::future::ready(RetainedSizes::default())
-    }
-    /// when these tables were created, each member at its own endpoint. With the default no candidate is proved newer.
-    #[doc(hidden)]
-    fn creations(&self, _database: &str, _tables: &[&str]) -> impl Future<Output = Creations> + Send {
-        std::future::ready(Creations::default())
-    }
+    /// N-2, N-3: the writes in flight, each member at its own endpoint.
+    fn activity(&self) -> impl Future<Output = ActivityAnswer> + Send;
+    /// P-5: where the candidate's rows belong, on each member.
+    fn layouts(&self, ask: &LayoutAsk) -> impl Future<Output = LayoutAnswer> + Send;
+    /// P-5: runs each scan on its server.
+    fn misplaced_rows(&self, scans: &[Scan]) -> impl Future<Output = ScanAnswer> + Send;
+    /// P-6: a `Replicated` database and its log.
+    fn database(&self, ask: &DatabaseAsk) -> impl Future<Output = DatabaseAnswer> + Send;
+    /// the content version of a table, each member at its own endpoint.
+    fn contents(&self, ask: &ContentAsk) -> impl Future<Output = ContentAnswer> + Send;
+    /// V-1: a table's copies and their parts, each member at its own endpoint.
+    fn copies(&self, ask: &CopiesAsk) -> impl Future<Output = CopiesAnswer> + Send;
+    /// T: the partitions of the tables, each member at its own endpoint.
+    fn partitions(&self, ask: &PartitionAsk) -> impl Future<Output = PartitionAnswer> + Send;
+    /// G-3: the sizes and drop limits of what a target may retain.
+    fn retained_sizes(&self, database: &str, target: &str) -> impl Future<Output = RetainedSizes> + Send;
+    /// when these tables were created, each member at its own endpoint.
+    fn creations(&self, database: &str, tables: &[&str]) -> impl Future<Output = Creations> + Send;
     /// Why the table's replication queue keeps failing, on the replicas that answer. It explains a wait, and decides nothing.
-    #[doc(hidden)]
-    fn queue_errors(&self, _table: &TableName) -> impl Future<Output = Vec<QueueError>> + Send {
-        std::future::ready(Vec::new())
-    }
-    /// Y: the tables of a rebuild, each member at its own endpoint. With the default no rebuild is ever switched.
-    #[doc(hidden)]
-    fn snapshot(&self, _ask: &SnapshotRequest) -> impl Future<Output = TableSnapshot> + Send {
-        std::future::ready(TableSnapshot {
-            servers: Vec::new(),
-            failures: vec![(String::new(), ReadFailure::Unavailable)],
-        })
-    }
+    fn queue_errors(&self, table: &TableName) -> impl Future<Output = Vec<QueueError>> + Send;
+    /// Y: the tables of a rebuild, each member at its own endpoint.
+    fn snapshot(&self, ask: &SnapshotRequest) -> impl Future<Output = TableSnapshot> + Send;
 
-    /// Syncs each replica, side by side, and answers in the same order. Only `Done` proves anything; the default sends nothing.
-    fn sync(&self, asks: &[SyncAsk]) -> impl Future<Output = Vec<LocalOutcome>> + Send {
-        std::future::ready(vec![LocalOutcome::NotSent; asks.len()])
-    }
+    /// Syncs each replica, side by side, and answers in the same order. Only `Done` proves anything.
+    fn sync(&self, asks: &[SyncAsk]) -> impl Future<Output = Vec<LocalOutcome>> + Send;
 }
 
 /// D: the distributed DDL.
 pub trait Ddl {
-    /// D-2: one shot, by value.
-    fn send(&self, permit: DispatchPermit, order: &Order) -> impl Future<Output = SendOutcome> + Send;
+    /// D-2: one shot, by value. The refusal is there if the initiator has refused the statement (N-6).
+    fn send(
+        &self,
+        permit: DispatchPermit,
+        order: &Order,
+    ) -> impl Future<Output = (SendOutcome, Option<Refusal>)> + Send;
     /// D-3: rows of the entries with these tokens, from one scan.
     fn scan(
         &self,
@@ -188,29 +134,16 @@ pub trait Ddl {
     ) -> impl Future<Output = Result<Vec<QueueRow>, ReadFailure>> + Send;
     /// K13: what the cluster's hosts have not finished, of any token: one more scan, made only for a diagnosis.
     fn backlog(&self, cluster: &str) -> impl Future<Output = Result<Vec<Backlog>, ReadFailure>> + Send;
-    /// N-6: like [`Self::send`], and also reports whether the initiator refused the statement. The default never does.
-    fn dispatch(
-        &self,
-        permit: DispatchPermit,
-        order: &Order,
-    ) -> impl Future<Output = (SendOutcome, Option<Refusal>)> + Send {
-        let sent = self.send(permit, order);
-        async { (sent.await, None) }
-    }
-    /// N-6: like [`Self::scan`], on exactly this server. Only needed when [`Self::dispatch`] reports refusals.
+    /// N-6: like [`Self::scan`], on exactly this server.
     fn scan_on(
         &self,
-        _server: &ServerUuid,
-        _cluster: &str,
-        _tokens: &[CorrelationToken],
-    ) -> impl Future<Output = Result<Vec<QueueRow>, ReadFailure>> + Send {
-        async { Err(ReadFailure::Unavailable) }
-    }
+        server: &ServerUuid,
+        cluster: &str,
+        tokens: &[CorrelationToken],
+    ) -> impl Future<Output = Result<Vec<QueueRow>, ReadFailure>> + Send;
     /// C-6: sends each statement to its server, once, and answers in the same order. One server's statements go one after the
-    /// other, and stop at the first that is not `Done`. The default sends nothing.
-    fn send_local(&self, permits: Vec<LocalPermit>) -> impl Future<Output = Vec<LocalOutcome>> + Send {
-        std::future::ready(vec![LocalOutcome::NotSent; permits.len()])
-    }
+    /// other, and stop at the first that is not `Done`.
+    fn send_local(&self, permits: Vec<LocalPermit>) -> impl Future<Output = Vec<LocalOutcome>> + Send;
 }
 
 /// What the protocol asks of Kubernetes.

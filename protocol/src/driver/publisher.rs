@@ -1,6 +1,6 @@
 //! Runs the pass of a publication: performs what the driver asks for, over the ports. No decision is made here.
 
-pub use crate::released::passes::{pass, reconcile, resume};
+pub use super::reconcile::reconcile;
 
 use crate::admission::{Terms, failing_queue, is_behind};
 use crate::driver::examination::Answer;
@@ -29,7 +29,8 @@ pub struct Ports<'a, C, K, D, O, E> {
 }
 
 /// [`Ports`] under one name, so that a function need not list its five types.
-pub(crate) trait AllPorts {
+#[allow(missing_docs)]
+pub trait AllPorts {
     type Control: ControlTable;
     type Catalog: Catalog;
     type Ddl: Ddl;
@@ -66,7 +67,10 @@ pub struct Request<'a> {
 }
 
 /// The loop of a pass: it asks the driver for the next call, performs it, and gives the driver the answer.
-pub(crate) async fn drive(
+///
+/// Once `stopping` is true, nothing new is dispatched. `written` is called with each phase as soon as its write is verified.
+/// Dropping the future is as safe as a crash: a permit that was not used dies with it, and the record tells.
+pub async fn drive(
     driver: &mut Driver,
     ports: &impl AllPorts,
     stopping: impl Fn() -> bool,
@@ -103,7 +107,7 @@ pub(crate) async fn drive(
             PortCall::Witness(root, version) => PortAnswer::Witnessed(owners.witness(root, version).await),
             PortCall::OwnerGone(owner) => PortAnswer::OwnerGone(owners.owner_gone(&owner).await),
             PortCall::Send(permit, order) => {
-                let (outcome, refusal) = ddl.dispatch(permit, &order).await;
+                let (outcome, refusal) = ddl.send(permit, &order).await;
                 PortAnswer::Sent { outcome, refusal }
             }
             PortCall::SendLocal(permits) => PortAnswer::SentLocal(ddl.send_local(permits).await),
@@ -121,14 +125,9 @@ pub(crate) async fn drive(
 }
 
 async fn members(catalog: &impl Catalog, ask: &MembersAsk, beside: &Beside) -> PortAnswer {
-    if let Some(FirstReads { members, activity, creations, preflight }) =
-        catalog.first_reads(ask, beside).await
-    {
-        let further = creations.map(Answer::Creations).into_iter().chain(preflight.map(Answer::Preflight));
-        return PortAnswer::Members { members, activity, further: further.collect() };
-    }
-    let activity = if beside.activity { Some(catalog.activity().await) } else { None };
-    PortAnswer::Members { members: catalog.members(ask).await, activity, further: Vec::new() }
+    let FirstReads { members, activity, creations, preflight } = catalog.first_reads(ask, beside).await;
+    let further = creations.map(Answer::Creations).into_iter().chain(preflight.map(Answer::Preflight));
+    PortAnswer::Members { members, activity, further: further.collect() }
 }
 
 /// If a replica of the candidate is behind because its queue keeps failing, the report says so first. No other pass pays for this read.

@@ -4,7 +4,7 @@ use super::generation::NotAGeneration;
 use crate::types::remedies;
 
 /// B-7: what has the name and is no generation.
-pub fn no_generation(target: bool, found: &NotAGeneration) -> Option<&'static str> {
+pub(crate) fn no_generation(target: bool, found: &NotAGeneration) -> Option<&'static str> {
     match found {
         _ if target && found.is_distributed() => Some(remedies::DISTRIBUTED_TARGET),
         NotAGeneration::Engine(_) => target.then_some(remedies::TARGET_KIND),

@@ -15,7 +15,6 @@ mod set;
 pub mod verify;
 
 pub use crate::record::account::{Account, Sent, account};
-pub use crate::released::receipt_items::history;
 pub(crate) use build::last_look;
 pub use build::{Scene, of, of_extended};
 pub use extended::ExtendedDocument;

@@ -2,12 +2,13 @@
 #![allow(clippy::unwrap_used)]
 
 use crate::support::build::{self, NEW, TARGET};
+use crate::support::fake_catalog::{FakeCatalog, catalog_port};
 use crate::support::ports::Worker;
 use crate::support::world::World;
 use futures::executor::block_on;
 use publication_protocol::admission::Terms;
 use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
-use publication_protocol::driver::ports::{Beside, Catalog, FirstReads};
+use publication_protocol::driver::ports::{Beside, FirstReads};
 use publication_protocol::driver::publisher::{Ports, Request, reconcile};
 use publication_protocol::driver::{End, ObjectState, Tracker};
 use publication_protocol::observation::members::{MembersAnswer, MembersAsk};
@@ -20,7 +21,7 @@ struct Unordered {
     calls: Mutex<Vec<&'static str>>,
 }
 
-impl Catalog for Unordered {
+impl FakeCatalog for Unordered {
     async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
         self.calls.lock().unwrap().extend(ask.count_of.as_ref().map(|_| "in order"));
         self.servers.members(ask).await
@@ -31,15 +32,18 @@ impl Catalog for Unordered {
         self.servers.preflight(ask).await
     }
 
-    async fn first_reads(&self, ask: &MembersAsk, beside: &Beside) -> Option<FirstReads> {
-        let mut found = FirstReads::default();
-        found.preflight = Some(self.servers.preflight(beside.preflight.as_ref()?).await);
-        found.members = self.servers.members(ask).await;
+    async fn first_reads(&self, ask: &MembersAsk, beside: &Beside) -> FirstReads {
+        let Some(preflight) = &beside.preflight else { return self.reads_in_order(ask, beside).await };
+        let preflight = Some(self.servers.preflight(preflight).await);
+        let mut found =
+            FirstReads { members: self.servers.members(ask).await, preflight, ..FirstReads::default() };
         *found.members.members[1].count.as_mut().unwrap() -= self.missed_rows;
         self.calls.lock().unwrap().push("at once");
-        Some(found)
+        found
     }
 }
+
+catalog_port!(Unordered);
 
 // proves: B-8, D-1
 #[test]

@@ -3,10 +3,10 @@
 #![allow(clippy::panic, clippy::semicolon_if_nothing_returned)]
 
 use crate::support::build::{CANDIDATE, OLD, TARGET, admissible, fact, intent, record_in, server, view};
-use crate::support::stepper::Stepper;
+use crate::support::stepper::{Stepper, tables_read};
 use crate::support::world::World;
 use publication_protocol::admission::preflight::{Policy, PreflightAnswer};
-use publication_protocol::driver::{Call, End, Input, Memory, Requeue};
+use publication_protocol::driver::{End, Memory, PortAnswer, PortCall, Requeue};
 use publication_protocol::observation::failure::{ReadFailure, Silence};
 use publication_protocol::observation::generation::{GenerationIdentity, NotAGeneration, TableFact};
 use publication_protocol::observation::members::{MemberAnswer, MembersAnswer};
@@ -28,10 +28,12 @@ fn told(world: &World, name: &str, code: ErrorCode, answer: Option<&MembersAnswe
     let (mut said, mut waited_ms) = (Vec::new(), 0);
     for pass in 1..=PASSES {
         let mut stepper = Stepper::with(world, &intent(), memory);
-        let interesting = |call: &Call| matches!(call, Call::Members(_) | Call::Finish(_));
-        let report = match (stepper.until(Input::Begin, interesting), answer) {
-            (Call::Finish(report), _) => *report,
-            (_, Some(answer)) => stepper.finish(Input::Members(as_it_comes(answer, pass))),
+        let interesting = |call: &PortCall| {
+            matches!(call, PortCall::Members { .. } | PortCall::States(_) | PortCall::Finish(_))
+        };
+        let report = match (stepper.until(PortAnswer::Begin, interesting), answer) {
+            (PortCall::Finish(report), _) => *report,
+            (_, Some(answer)) => stepper.finish(tables_read(as_it_comes(answer, pass))),
             // What the two names are is looked at all the same (D-1).
             (call, None) => {
                 let seen = stepper.perform(call);

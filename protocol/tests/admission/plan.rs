@@ -6,12 +6,16 @@ use crate::support::build::{
     now, random, record_in, root, server,
 };
 use crate::support::facts::unobstructed;
+use crate::support::stepper::tables_read;
 use publication_protocol::admission::preflight::{Policy, PreflightAnswer};
 use publication_protocol::authority::Mutation;
 use publication_protocol::authority::control_table::{FacadeBinding, FacadeSeen};
 use publication_protocol::authority::read::AuthorityRead;
+use publication_protocol::driver::examination::{Answer, Read};
 use publication_protocol::driver::intent::Intent;
-use publication_protocol::driver::{Call, Driver, End, Input, Memory, Report, Standing, Tick, review};
+use publication_protocol::driver::{
+    Driver, End, Memory, PortAnswer, PortCall, Report, Standing, Tick, review,
+};
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::generation::TableFact;
 use publication_protocol::observation::members::MembersAnswer;
@@ -39,18 +43,20 @@ fn first(
     preflight: &PreflightAnswer,
 ) -> First {
     let mut driver = Driver::new(intent.clone(), Memory::default());
-    let mut input = Input::Begin;
+    let mut input = PortAnswer::Begin;
     loop {
         let tick = Tick { now: now(1), random: random(1), stopping: false };
-        input = match driver.next(input, &tick) {
-            Call::ReadSlot(_) => Input::Slot(read.clone()),
-            Call::Members(_) => Input::Members(members.clone()),
-            Call::Preflight(_) => Input::Preflight(preflight.clone()),
-            Call::OwnerGone(_) => Input::OwnerGone(gone),
-            Call::Mutate(_, Mutation::Insert(row) | Mutation::Update { row, .. }) => {
+        input = match driver.step(input, &tick) {
+            PortCall::ReadRecord(_) => PortAnswer::Record(read.clone()),
+            PortCall::Members { .. } | PortCall::States(_) => tables_read(members.clone()),
+            PortCall::Examine(Read::Preflight(_)) => {
+                PortAnswer::Examined(Answer::Preflight(preflight.clone()))
+            }
+            PortCall::OwnerGone(_) => PortAnswer::OwnerGone(gone),
+            PortCall::Mutate(_, Mutation::Insert(row) | Mutation::Update { row, .. }) => {
                 return if row.phase == Phase::Prepared.as_str() { First::Takes } else { First::Observes };
             }
-            Call::Finish(report) => return First::Ends(report),
+            PortCall::Finish(report) => return First::Ends(report),
             _ => return First::Observes,
         };
     }

@@ -2,13 +2,13 @@
 #![allow(clippy::unwrap_used)]
 
 use crate::support::build::{self, CANDIDATE, NEW, OLD, TARGET};
+use crate::support::fake_catalog::{FakeCatalog, catalog_port};
 use crate::support::ports::Worker;
 use crate::support::world::World;
 use futures::executor::block_on;
 use publication_protocol::admission::Terms;
 use publication_protocol::admission::age::{Creation, Creations};
 use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
-use publication_protocol::driver::ports::Catalog;
 use publication_protocol::driver::publisher::{Ports, Request, reconcile};
 use publication_protocol::driver::{End, ObjectState, Report, Tracker};
 use publication_protocol::observation::failure::ReadFailure;
@@ -19,7 +19,7 @@ use publication_protocol::types::code::ErrorCode;
 /// Servers that tell these creation times.
 pub struct Dated<F>(pub Worker, pub F);
 
-impl<F: Fn() -> Creations + Sync> Catalog for Dated<F> {
+impl<F: Fn() -> Creations + Sync> FakeCatalog for Dated<F> {
     async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
         self.0.members(ask).await
     }
@@ -30,6 +30,8 @@ impl<F: Fn() -> Creations + Sync> Catalog for Dated<F> {
         self.1()
     }
 }
+
+catalog_port!(Dated<F>, F: Fn() -> Creations + Sync);
 
 /// Each row has a generation, its second and its Keeper transaction.
 pub fn created(rows: &[(u64, i64, Option<i64>)]) -> Creations {

@@ -2,10 +2,10 @@
 
 use crate::support::build::{CANDIDATE, NEW, TARGET, intent, intent_of, names, owner, record_in};
 use crate::support::run::one;
-use crate::support::stepper::Stepper;
+use crate::support::stepper::{Stepper, reads_tables};
 use crate::support::world::{Execution, World};
 use publication_protocol::driver::intent::Intent;
-use publication_protocol::driver::{Call, End, Input, Memory, Report, Requeue};
+use publication_protocol::driver::{End, Memory, PortAnswer, PortCall, Report, Requeue};
 use publication_protocol::record::{Record, VersionedRow};
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::identity::Names;
@@ -92,7 +92,7 @@ fn who_finds_another_operation_in_its_slot_does_not_judge_it() {
     let world = World::new(2, true);
     world.lock().execution = Execution::Manual;
     let mut stepper = Stepper::new(&world, &intent());
-    let send = stepper.until(Input::Begin, |call| matches!(call, Call::Send(..)));
+    let send = stepper.until(PortAnswer::Begin, |call| matches!(call, PortCall::Send(..)));
     let sent = stepper.perform(send);
     taken(&world);
     let report = stepper.finish(sent);
@@ -101,7 +101,7 @@ fn who_finds_another_operation_in_its_slot_does_not_judge_it() {
     // The same between the two reads of one observation.
     world.lock().slot.pop();
     let mut stepper = Stepper::new(&world, &intent());
-    let members = stepper.until(Input::Begin, |call| matches!(call, Call::Members(_)));
+    let members = stepper.until(PortAnswer::Begin, reads_tables);
     let seen = stepper.perform(members);
     taken(&world);
     let report = stepper.finish(seen);

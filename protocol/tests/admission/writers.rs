@@ -4,12 +4,12 @@
 use crate::support::build::{CANDIDATE, NEW, TARGET, intent, inventory, names, server};
 use crate::support::facts::{SECOND, one, says, table};
 use crate::support::run::until_quiet;
-use crate::support::stepper::Stepper;
+use crate::support::stepper::{Stepper, reads_tables};
 use crate::support::world::World;
 use publication_protocol::admission::activity::{
     ActivityAnswer, Forwarder, MemberActivity, QueuedInsert, RunningQuery, judge,
 };
-use publication_protocol::driver::{Call, End, Input, Memory, Report};
+use publication_protocol::driver::{End, Memory, PortAnswer, PortCall, Report};
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::{Finding, Severity};
@@ -47,11 +47,10 @@ fn write(world: &World, table: &str) {
 }
 
 /// Stops before the members are read for the last check.
-fn before_the_last_check(world: &World) -> (Stepper, Call) {
+fn before_the_last_check(world: &World) -> (Stepper, PortCall) {
     let mut stepper = Stepper::new(world, &intent());
-    let call = stepper.until(Input::Begin, |call| {
-        matches!(call, Call::Members(_)) && world.phase() == Some(Phase::Prepared)
-    });
+    let call =
+        stepper.until(PortAnswer::Begin, |call| reads_tables(call) && world.phase() == Some(Phase::Prepared));
     (stepper, call)
 }
 
@@ -99,9 +98,10 @@ fn a_load_that_begins_after_admission_releases_the_slot() {
 fn writers_that_cannot_be_read_stop_the_dispatch_and_keep_the_slot() {
     let world = World::new(2, true);
     let (mut stepper, call) = before_the_last_check(&world);
-    let input = stepper.perform(call);
+    let mut input = stepper.perform(call);
     let failures = vec![("h2:9000".to_owned(), ReadFailure::Unavailable)];
-    stepper.driver.activity_read(ActivityAnswer { members: vec![], failures });
+    let PortAnswer::Members { activity, .. } = &mut input else { panic!("{input:?}") };
+    *activity = Some(ActivityAnswer { members: vec![], failures });
     let report = stepper.finish(input);
     assert_eq!((world.publications(), world.phase()), (0, Some(Phase::Prepared)));
     assert_eq!(one(report.findings).code, ErrorCode::EndpointUnavailable);

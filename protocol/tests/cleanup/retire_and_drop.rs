@@ -3,9 +3,9 @@
 
 use crate::support::build::{CANDIDATE, DEADLINES, NEW, OLD, TARGET, intent};
 use crate::support::run::{one, until_quiet, until_quiet_with};
-use crate::support::stepper::Stepper;
+use crate::support::stepper::{Stepper, reads_tables, tables_read};
 use crate::support::world::{Execution, Fault, World};
-use publication_protocol::driver::{Call, End, Input, Memory, Report, Requeue};
+use publication_protocol::driver::{End, Memory, PortAnswer, Report, Requeue};
 use publication_protocol::observation::members::Health;
 use publication_protocol::sql::parse::Ddl;
 use publication_protocol::strategy::exchange::classify::Classification;
@@ -97,10 +97,10 @@ fn cleanup_with(change: fn(&mut Health)) -> (usize, Vec<String>) {
     pass(&world);
     world.lock().members[1].readonly = false;
     let mut stepper = Stepper::new(&world, &intent());
-    let call = stepper.until(Input::Begin, |call| matches!(call, Call::Members(_)));
-    let Input::Members(mut answer) = stepper.perform(call) else { panic!("members") };
+    let call = stepper.until(PortAnswer::Begin, reads_tables);
+    let PortAnswer::Members { members: mut answer, .. } = stepper.perform(call) else { panic!("members") };
     change(answer.members[1].health.as_mut().expect("health"));
-    let findings = stepper.finish(Input::Members(answer)).findings;
+    let findings = stepper.finish(tables_read(answer)).findings;
     (world.entries("retire"), findings.into_iter().map(|finding| finding.message).collect())
 }
 

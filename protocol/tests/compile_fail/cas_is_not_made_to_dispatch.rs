@@ -1,7 +1,7 @@
 // C-6: whether a CAS can yield a permit is the transition table's word, not the caller's.
 use publication_protocol::authority::PendingCas;
-use publication_protocol::identity::{Action, CorrelationToken};
-use publication_protocol::sqltext::Statement;
+use publication_protocol::types::identity::{Action, CorrelationToken};
+use publication_protocol::sql::parse::Statement;
 
 fn begin() {
     let _ = PendingCas::new;

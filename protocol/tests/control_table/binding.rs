@@ -7,7 +7,7 @@ use crate::support::stepper::Stepper;
 use crate::support::world::{Execution, World};
 use publication_protocol::authority::control_table::FacadeBinding;
 use publication_protocol::driver::intent::Intent;
-use publication_protocol::driver::{Call, End, Input, Memory, Report, Requeue};
+use publication_protocol::driver::{End, Memory, PortAnswer, PortCall, Report, Requeue};
 use publication_protocol::record::{RawRow, VersionedRow};
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::Severity;
@@ -95,7 +95,7 @@ fn right_before_the_first_dispatch_the_facade_is_looked_at_again() {
         let world = World::new(2, true);
         let mut stepper = Stepper::new(&world, &intent());
         // PREPARED is written and shown; then the facade changes.
-        let call = stepper.until(Input::Begin, |call| matches!(call, Call::Witness(..)));
+        let call = stepper.until(PortAnswer::Begin, |call| matches!(call, PortCall::Witness(..)));
         spoil(&world);
         let input = stepper.perform(call);
         let report = stepper.finish(input);
@@ -149,23 +149,23 @@ fn in_flight_a_changed_binding_row_changes_nothing() {
 fn members_that_read_the_binding_row_differently_are_waited_for() {
     let world = World::new(2, true);
     let mut stepper = Stepper::new(&world, &intent());
-    let call = stepper.next(Input::Begin);
-    let Input::Slot(mut read) = stepper.perform(call) else { panic!("a read of the slot") };
+    let call = stepper.next(PortAnswer::Begin);
+    let PortAnswer::Record(mut read) = stepper.perform(call) else { panic!("a read of the slot") };
     read.facades[1].1.binding = None;
-    let report = stepper.finish(Input::Slot(read.clone()));
+    let report = stepper.finish(PortAnswer::Record(read.clone()));
     let finding = &report.findings[0];
     assert_eq!((finding.code, finding.severity), (ErrorCode::AuthorityUnavailable, Severity::Wait));
     // A catalog that does not show the definition, or an answer without it, is no evidence either.
     for spoil in [0, 1] {
         let mut stepper = Stepper::new(&world, &intent());
-        stepper.next(Input::Begin);
+        stepper.next(PortAnswer::Begin);
         let mut read = read.clone();
         if spoil == 0 {
             read.facades[0].1.table = None;
         } else {
             read.facades.remove(0);
         }
-        let report = stepper.finish(Input::Slot(read));
+        let report = stepper.finish(PortAnswer::Record(read));
         assert_eq!(code(&report), Some(ErrorCode::AuthorityUnavailable));
     }
 }

@@ -2,14 +2,16 @@
 
 use crate::support::build::{self, NEW, OLD, TARGET};
 use crate::support::facts::granted;
+use crate::support::fake_catalog::{FakeCatalog, catalog_port};
 use crate::support::ports::Worker;
 use crate::support::world::{Fault, Inner, Watch, World};
 use publication_protocol::admission::activity::ActivityAnswer;
 use publication_protocol::admission::preflight::rights::Right;
 use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::authority::local::{LocalOutcome, LocalPermit, SyncAsk};
+use publication_protocol::authority::refusal::Refusal;
 use publication_protocol::authority::{DispatchPermit, Mutation};
-use publication_protocol::driver::ports::{Catalog, Ddl, Order, Processes, SendOutcome};
+use publication_protocol::driver::ports::{Ddl, Order, Processes, SendOutcome};
 use publication_protocol::observation::backlog::Backlog;
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::generation::TableFact;
@@ -315,7 +317,7 @@ fn position(server: &ServerUuid) -> usize {
     (0..4).find(|at| build::server(*at as u32 + 1) == *server).expect("a member")
 }
 
-impl Catalog for Servers {
+impl FakeCatalog for Servers {
     async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
         let mut answer = self.worker().members(ask).await;
         for member in answer.members.iter_mut().filter(|_| ask.health_of.as_deref() == Some(TARGET)) {
@@ -362,6 +364,8 @@ impl Catalog for Servers {
     }
 }
 
+catalog_port!(Servers);
+
 impl Processes for Servers {
     async fn running(&self, _: &[String]) -> Option<bool> {
         None
@@ -369,8 +373,8 @@ impl Processes for Servers {
 }
 
 impl Ddl for Servers {
-    async fn send(&self, permit: DispatchPermit, order: &Order) -> SendOutcome {
-        self.worker().send(permit, order).await
+    async fn send(&self, permit: DispatchPermit, order: &Order) -> (SendOutcome, Option<Refusal>) {
+        (self.worker().send(permit, order).await.0, None)
     }
 
     async fn scan(&self, cluster: &str, tokens: &[CorrelationToken]) -> Result<Vec<QueueRow>, ReadFailure> {
@@ -383,5 +387,14 @@ impl Ddl for Servers {
 
     async fn send_local(&self, permits: Vec<LocalPermit>) -> Vec<LocalOutcome> {
         permits.into_iter().map(|permit| self.send_one(permit)).collect()
+    }
+
+    async fn scan_on(
+        &self,
+        _: &ServerUuid,
+        _: &str,
+        _: &[CorrelationToken],
+    ) -> Result<Vec<QueueRow>, ReadFailure> {
+        Err(ReadFailure::Unavailable)
     }
 }

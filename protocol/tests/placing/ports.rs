@@ -2,17 +2,19 @@
 
 use super::servers::{Late, SERVERS, Server, Servers, Table};
 use crate::support::build::{self, OLD, TARGET};
+use crate::support::fake_catalog::{FakeCatalog, catalog_port};
 use publication_protocol::admission::activity::{ActivityAnswer, Forwarder, MemberActivity, RunningQuery};
 use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::authority::control_table::FacadeSeen;
 use publication_protocol::authority::local::{LocalOutcome, LocalPermit, SyncAsk};
 use publication_protocol::authority::read::AuthorityRead;
+use publication_protocol::authority::refusal::Refusal;
 use publication_protocol::authority::{DispatchPermit, Mutation, MutationAnswer, MutationOutcome, Now};
 use publication_protocol::driver::Memory;
 use publication_protocol::driver::placement::{
     self, Finalize, Outcome, Ports, Remembered, Request, View, finalize,
 };
-use publication_protocol::driver::ports::{Catalog, ControlTable, Ddl, Environment, Order, SendOutcome};
+use publication_protocol::driver::ports::{ControlTable, Ddl, Environment, Order, SendOutcome};
 use publication_protocol::driver::verdict::{self, SlotName};
 use publication_protocol::observation::backlog::Backlog;
 use publication_protocol::observation::failure::ReadFailure;
@@ -186,7 +188,7 @@ fn found(servers: &Servers, at: usize, table: &Table) -> Found {
     found
 }
 
-impl Catalog for World {
+impl FakeCatalog for World {
     async fn members(&self, _: &MembersAsk) -> MembersAnswer {
         panic!("a transition reads the copies")
     }
@@ -255,8 +257,10 @@ impl Catalog for World {
     }
 }
 
+catalog_port!(World);
+
 impl Ddl for World {
-    async fn send(&self, _: DispatchPermit, _: &Order) -> SendOutcome {
+    async fn send(&self, _: DispatchPermit, _: &Order) -> (SendOutcome, Option<Refusal>) {
         panic!("a transition sends nothing ON CLUSTER")
     }
 
@@ -280,6 +284,15 @@ impl Ddl for World {
             outcomes.push(outcome);
         }
         outcomes
+    }
+
+    async fn scan_on(
+        &self,
+        _: &ServerUuid,
+        _: &str,
+        _: &[CorrelationToken],
+    ) -> Result<Vec<QueueRow>, ReadFailure> {
+        Err(ReadFailure::Unavailable)
     }
 }
 

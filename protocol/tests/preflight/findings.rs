@@ -9,7 +9,8 @@ use crate::support::world::World;
 use publication_protocol::admission::preflight::{
     ConfiguredDictionary, Definition, DependentKind, Grant, MemberFacts, Policy, PreflightAnswer,
 };
-use publication_protocol::driver::{Call, End, Input};
+use publication_protocol::driver::examination::{Answer, Read};
+use publication_protocol::driver::{End, PortAnswer, PortCall};
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::Severity;
 use std::collections::BTreeSet;
@@ -286,10 +287,10 @@ fn a_policy_must_guard_the_rows_under_every_name_that_they_get() {
     }
 }
 
-fn stepped(target: bool) -> (World, Stepper, Call) {
+fn stepped(target: bool) -> (World, Stepper, PortCall) {
     let world = World::new(2, target);
     let mut stepper = Stepper::new(&world, &intent());
-    let call = stepper.until(Input::Begin, |call| matches!(call, Call::Preflight(_)));
+    let call = stepper.until(PortAnswer::Begin, |call| matches!(call, PortCall::Examine(Read::Preflight(_))));
     (world, stepper, call)
 }
 
@@ -297,14 +298,14 @@ fn stepped(target: bool) -> (World, Stepper, Call) {
 #[test]
 fn an_obstacle_ends_the_pass_before_anything_is_written() {
     let (world, mut stepper, call) = stepped(true);
-    let Call::Preflight(ask) = call else { panic!("{call:?}") };
+    let PortCall::Examine(Read::Preflight(ask)) = call else { panic!("{call:?}") };
     assert!(is_of_candidate(&ask), "{ask:?}");
     let mut answer = unobstructed(2, true);
     second(|m| m.policies.push(Policy { name: "tenant".into(), table: TARGET.into(), effect: "1".into() }))(
         &mut answer,
     );
     answer.members[1].server_version = "25.9".into();
-    let report = stepper.finish(Input::Preflight(answer));
+    let report = stepper.finish(PortAnswer::Examined(Answer::Preflight(answer)));
     assert_eq!(report.end, End::Stalled);
     let severities: Vec<Severity> = report.findings.iter().map(|f| f.severity).collect();
     assert_eq!(severities, [Severity::Block, Severity::Warn], "worst first");
@@ -320,14 +321,14 @@ fn a_warning_goes_with_the_report_of_an_operation_that_runs() {
         let mut intent = intent();
         intent.accepted.dependents = BTreeSet::from([DependentKind::RowPolicy]);
         let mut other = Stepper::new(&world, &intent);
-        other.until(Input::Begin, |call| matches!(call, Call::Preflight(_)));
+        other.until(PortAnswer::Begin, |call| matches!(call, PortCall::Examine(Read::Preflight(_))));
         other.driver
     };
     let mut answer = unobstructed(2, true);
     second(|m| m.policies.push(Policy { name: "tenant".into(), table: TARGET.into(), effect: "1".into() }))(
         &mut answer,
     );
-    let report = stepper.finish(Input::Preflight(answer));
+    let report = stepper.finish(PortAnswer::Examined(Answer::Preflight(answer)));
     assert_eq!((report.end, report.findings.len()), (End::Succeeded, 0), "{report:?}");
     says(&one(report.warnings), &["row policy tenant"]);
     world.judge();

@@ -6,7 +6,7 @@ use crate::support::run::until_quiet;
 use crate::support::stepper::Stepper;
 use crate::support::world::World;
 use publication_protocol::authority::{MutationAnswer, MutationOutcome};
-use publication_protocol::driver::{Call, End, Input};
+use publication_protocol::driver::{End, PortAnswer, PortCall};
 use publication_protocol::sql::parse::{Ddl, TableName};
 use publication_protocol::types::code::ErrorCode;
 
@@ -55,8 +55,8 @@ fn an_authority_that_refuses_strict_mode_is_not_asked_in_another_way() {
         stepper.until_cas(phase);
         let before = world.counts();
         let refused = MutationAnswer { outcome: MutationOutcome::Refused, transport_calls: 1 };
-        let report = match stepper.next(Input::Mutated(refused)) {
-            Call::Finish(report) => report,
+        let report = match stepper.next(PortAnswer::Mutated(refused)) {
+            PortCall::Finish(report) => report,
             call => panic!("{phase}: {call:?}"),
         };
         assert_eq!((report.findings[0].code, report.end), (ErrorCode::AccessDenied, End::Stalled), "{phase}");

@@ -7,6 +7,7 @@ use super::table::{Replica, hash};
 use super::task::{DISTRIBUTED, FEEDER, Task, VIEW, distributed, shard_of_server};
 use crate::support::build::{self, OLD, TARGET};
 use crate::support::facts::table;
+use crate::support::fake_catalog::{FakeCatalog, catalog_port};
 use crate::support::ports::{Worker, give_way};
 use crate::support::world::{Fault, Inner};
 use publication_protocol::admission::activity::{ActivityAnswer, MemberActivity, RunningQuery};
@@ -14,7 +15,7 @@ use publication_protocol::admission::distribution::{Layout, LayoutAnswer, Layout
 use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::authority::Now;
 use publication_protocol::authority::local::{LocalOutcome, SyncAsk};
-use publication_protocol::driver::ports::{Catalog, ControlTable, Environment};
+use publication_protocol::driver::ports::{ControlTable, Environment};
 use publication_protocol::driver::rebuild::View;
 use publication_protocol::driver::rebuild::port::{
     Background, Change, Description, Dictionary, Effort, Logged, Order, Process, Queries, QueryLog, Rows,
@@ -190,7 +191,7 @@ impl Environment for Ports {
     }
 }
 
-impl Catalog for Ports {
+impl FakeCatalog for Ports {
     async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
         adapt_members(self.task, self.worker.members(ask).await)
     }
@@ -284,6 +285,8 @@ impl Catalog for Ports {
     }
 }
 
+catalog_port!(Ports);
+
 impl Process for Ports {
     async fn sleep(&self, ms: u64) {
         let until_ms = self.now().boot_ms + ms;
@@ -308,7 +311,7 @@ impl Process for Ports {
 }
 
 impl Tables for Ports {
-    fn catalog(&self) -> &(impl Catalog + Sync) {
+    fn catalog(&self) -> &(impl publication_protocol::driver::ports::Catalog + Sync) {
         self
     }
 

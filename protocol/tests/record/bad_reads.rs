@@ -6,11 +6,11 @@ use crate::support::build::{
     CANDIDATE, NEW, OLD, TARGET, fact, generation, intent, prepared, random, record_in,
 };
 use crate::support::run::{one, until_quiet};
-use crate::support::stepper::Stepper;
+use crate::support::stepper::{Stepper, reads_tables, tables_read};
 use crate::support::world::{Fault, World};
 use publication_protocol::authority::read::AuthorityRead;
 use publication_protocol::driver::intent::Intent;
-use publication_protocol::driver::{Call, End, Input, Report, Requeue};
+use publication_protocol::driver::{End, PortAnswer, PortCall, Report, Requeue};
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::record::{Ending, Recent, VersionedRow};
 use publication_protocol::strategy::exchange::classify::Classification;
@@ -179,11 +179,11 @@ fn the_grace_of_an_unreachable_member_counts_from_its_own_beginning() {
 fn a_torn_read_is_looked_at_again_before_it_stalls_the_operation() {
     let world = holding(&record_in(Phase::InProgress, 2));
     let mut stepper = Stepper::new(&world, &intent());
-    let call = stepper.until(Input::Begin, |call| matches!(call, Call::Members(_)));
+    let call = stepper.until(PortAnswer::Begin, reads_tables);
     // One member was read while it swapped: the new generation under both names.
-    let Input::Members(mut answer) = stepper.perform(call) else { panic!("members") };
+    let PortAnswer::Members { members: mut answer, .. } = stepper.perform(call) else { panic!("members") };
     answer.members[0].tables.insert(TARGET.into(), fact(NEW, 1));
-    let report = stepper.finish(Input::Members(answer));
+    let report = stepper.finish(tables_read(answer));
     assert_ne!(report.class.and_then(Classification::cause), Some("MemberUnknown"), "{report:?}");
     assert_eq!((report.end, world.counts().member_reads), (End::Waiting, 2));
 }
@@ -196,12 +196,14 @@ fn only_a_member_that_is_unknown_twice_in_a_row_stalls_the_operation() {
     {
         let world = holding(&record_in(Phase::InProgress, 2));
         let mut stepper = Stepper::new(&world, &intent());
-        let mut input = Input::Begin;
+        let mut input = PortAnswer::Begin;
         for member in torn {
-            let call = stepper.until(input, |call| matches!(call, Call::Members(_)));
-            let Input::Members(mut answer) = stepper.perform(call) else { panic!("members") };
+            let call = stepper.until(input, reads_tables);
+            let PortAnswer::Members { members: mut answer, .. } = stepper.perform(call) else {
+                panic!("members")
+            };
             answer.members[*member].tables.insert(TARGET.into(), fact(NEW, 1));
-            input = Input::Members(answer);
+            input = tables_read(answer);
         }
         let report = stepper.finish(input);
         assert_eq!((report.end, world.counts().member_reads), (end, reads), "{torn:?}");
@@ -216,7 +218,7 @@ fn admission_does_not_block_on_a_swap_that_began_after_it_read_the_record() {
     {
         let world = World::new(2, true);
         let mut stepper = Stepper::new(&world, &other());
-        let call = stepper.until(Input::Begin, |call| matches!(call, Call::Members(_)));
+        let call = stepper.until(PortAnswer::Begin, reads_tables);
         if taken {
             world
                 .lock()
@@ -238,18 +240,18 @@ fn a_deleted_object_whose_status_lags_does_not_forget_what_is_in_flight() {
     let mut deleted = intent();
     deleted.deleted = true;
     let mut stepper = Stepper::new(&world, &deleted);
-    let call = stepper.until(Input::Begin, |call| matches!(call, Call::Members(_)));
+    let call = stepper.until(PortAnswer::Begin, reads_tables);
     let members = stepper.perform(call);
-    stepper.until(members, |call| matches!(call, Call::ReadSlot(_)));
+    stepper.until(members, |call| matches!(call, PortCall::ReadRecord(_)));
     let failures = vec![("h1:9000".into(), ReadFailure::Unavailable)];
-    let report = stepper.done(Input::Slot(AuthorityRead { failures, ..AuthorityRead::default() }));
+    let report = stepper.done(PortAnswer::Record(AuthorityRead { failures, ..AuthorityRead::default() }));
     assert_eq!(report.end, End::Waiting, "{report:?}");
     // Without any sight of the slot, and without a witness, nothing can be in flight (C-14).
     let mut stepper = Stepper::new(&world, &deleted);
-    stepper.next(Input::Begin);
+    stepper.next(PortAnswer::Begin);
     let failures = vec![("h1:9000".into(), ReadFailure::Unavailable)];
     assert_eq!(
-        stepper.done(Input::Slot(AuthorityRead { failures, ..AuthorityRead::default() })).end,
+        stepper.done(PortAnswer::Record(AuthorityRead { failures, ..AuthorityRead::default() })).end,
         End::Gone
     );
 }
@@ -328,17 +330,17 @@ fn an_object_whose_record_could_not_be_read_or_written_remembers_them_as_well() 
 fn members_that_gave_no_answer_are_asked_for_the_names_alone() {
     let world = World::new(2, true);
     world.lock().members[0].unhealthy = true;
-    let admission = |call: &Call| matches!(call, Call::Members(_));
+    let admission = |call: &PortCall| reads_tables(call);
     let mut stepper = Stepper::new(&world, &intent());
-    let call = stepper.until(Input::Begin, admission);
-    let Input::Members(mut answer) = stepper.perform(call) else { panic!("members") };
-    let seen = stepper.done(Input::Members(answer.clone()));
+    let call = stepper.until(PortAnswer::Begin, admission);
+    let PortAnswer::Members { members: mut answer, .. } = stepper.perform(call) else { panic!("members") };
+    let seen = stepper.done(tables_read(answer.clone()));
     assert_eq!(code(&seen), Some(ErrorCode::CandidateNotConverged), "what was seen is not asked for again");
     answer.members.clear();
     answer.failures.push(("h1:9000".into(), ReadFailure::Unavailable));
     let mut stepper = Stepper::new(&world, &intent());
-    stepper.until(Input::Begin, admission);
-    let report = stepper.finish(Input::Members(answer));
+    stepper.until(PortAnswer::Begin, admission);
+    let report = stepper.finish(tables_read(answer));
     assert_eq!(code(&report), Some(ErrorCode::EndpointUnavailable));
     assert_eq!((report.target, report.candidate), (Some(generation(OLD)), Some(generation(NEW))));
 }

@@ -2,25 +2,25 @@
 #![allow(clippy::panic)]
 
 use crate::support::build::{intent, server};
-use crate::support::stepper::Stepper;
+use crate::support::stepper::{Stepper, reads_tables};
 use crate::support::world::World;
 use futures::executor::block_on;
 use publication_protocol::authority::{DispatchPermit, Mutation, MutationAnswer, MutationOutcome, Now};
 use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::ports::{ControlTable, SendOutcome};
-use publication_protocol::driver::{Call, End, Input, Memory, Report, Requeue};
+use publication_protocol::driver::{End, Memory, PortAnswer, PortCall, Report, Requeue};
 use publication_protocol::record::VersionedRow;
 use publication_protocol::sql::parse::{Ddl, Statement, TableName};
 use publication_protocol::strategy::exchange::classify::Classification;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::identity::{Action, ServerUuid};
 
-fn acknowledged() -> Input {
+fn acknowledged() -> PortAnswer {
     answered(MutationOutcome::Acknowledged, 1)
 }
 
-fn answered(outcome: MutationOutcome, transport_calls: u32) -> Input {
-    Input::Mutated(MutationAnswer { outcome, transport_calls })
+fn answered(outcome: MutationOutcome, transport_calls: u32) -> PortAnswer {
+    PortAnswer::Mutated(MutationAnswer { outcome, transport_calls })
 }
 
 /// A worker that stands before the dispatching CAS, and what it would send.
@@ -38,13 +38,13 @@ fn code(report: &Report) -> ErrorCode {
 /// The CAS was acknowledged; what the exact read then shows decides.
 fn after_exact_read(
     read: impl FnOnce(&World, &Mutation, VersionedRow) -> Option<(ServerUuid, Option<VersionedRow>)>,
-) -> Call {
+) -> PortCall {
     let (world, mut stepper, _, mutation) = before_cas();
     let call = stepper.next(acknowledged());
-    let Call::ReadExact(asked, _) = &call else { panic!("{call:?}") };
+    let PortCall::ReadExact(asked, _) = &call else { panic!("{call:?}") };
     assert_eq!(*asked, server(1), "C-3: the server that was written to");
     let before = world.lock().slot.last().cloned().expect("PREPARED");
-    let input = Input::Exact(read(&world, &mutation, before));
+    let input = PortAnswer::Exact(read(&world, &mutation, before));
     stepper.next(input)
 }
 
@@ -53,9 +53,9 @@ fn written(mutation: &Mutation, version: u64) -> VersionedRow {
     VersionedRow { row: row.clone(), version }
 }
 
-fn finding(call: Call) -> ErrorCode {
+fn finding(call: PortCall) -> ErrorCode {
     match call {
-        Call::Finish(report) => code(&report),
+        PortCall::Finish(report) => code(&report),
         other => panic!("went on to {other:?}"),
     }
 }
@@ -64,7 +64,7 @@ fn finding(call: Call) -> ErrorCode {
 #[test]
 fn only_the_exact_row_at_the_next_version_from_the_same_server_gives_a_permit() {
     let exact = after_exact_read(|_, m, before| Some((server(1), Some(written(m, before.version + 1)))));
-    let Call::Send(permit, _) = exact else { panic!("{exact:?}") };
+    let PortCall::Send(permit, _) = exact else { panic!("{exact:?}") };
     assert_eq!((permit.action(), permit.epoch(), permit.server()), (Action::Publish, 1, &server(1)));
     assert_eq!(permit.operation(), intent().operation);
 }
@@ -154,8 +154,8 @@ fn permit() -> (DispatchPermit, Now) {
     let (world, mut stepper, server, mutation) = before_cas();
     let begun = world.lock().now;
     block_on(stepper.worker.mutate(&server, &mutation));
-    let call = stepper.until(acknowledged(), |call| matches!(call, Call::Send(..)));
-    let Call::Send(permit, _) = call else { panic!("{call:?}") };
+    let call = stepper.until(acknowledged(), |call| matches!(call, PortCall::Send(..)));
+    let PortCall::Send(permit, _) = call else { panic!("{call:?}") };
     (permit, begun)
 }
 
@@ -211,13 +211,13 @@ fn each_dispatch_has_a_permit_of_its_own() {
     let (mut permits, mut memory) = (Vec::new(), Memory::default());
     for _ in 0..8 {
         let mut stepper = Stepper::with(&world, &intent(), memory);
-        let mut input = Input::Begin;
+        let mut input = PortAnswer::Begin;
         memory = loop {
             let call = stepper.next(input);
-            if let Call::Send(permit, _) = &call {
+            if let PortCall::Send(permit, _) = &call {
                 permits.push((permit.action(), permit.epoch()));
             }
-            if let Call::Finish(report) = call {
+            if let PortCall::Finish(report) = call {
                 break report.memory;
             }
             input = stepper.perform(call);
@@ -244,9 +244,9 @@ fn a_holder_that_sent_nothing_releases_once_and_does_not_spin() {
     let world = World::new(2, true);
     world.lock().unsendable = true;
     let mut stepper = Stepper::new(&world, &intent());
-    let call = stepper.until(Input::Begin, |call| matches!(call, Call::Send(..)));
-    let Call::Send(permit, _) = call else { panic!("{call:?}") };
-    let report = stepper.finish(Input::Sent(SendOutcome::NotSent(permit)));
+    let call = stepper.until(PortAnswer::Begin, |call| matches!(call, PortCall::Send(..)));
+    let PortCall::Send(permit, _) = call else { panic!("{call:?}") };
+    let report = stepper.finish(PortAnswer::Sent { outcome: SendOutcome::NotSent(permit), refusal: None });
     assert_eq!(world.phases(), ["PREPARED", "DISPATCHING", "RELEASED"]);
     assert_eq!((report.end, world.counts().mutations), (End::Waiting, 3));
     // A send path that stays broken: ever longer waits, not a loop of admissions.
@@ -280,7 +280,7 @@ fn a_verified_dispatch_is_carried_through_a_shutdown_and_nothing_new_is_begun() 
     let fresh = World::new(2, true);
     let mut stepper = Stepper::new(&fresh, &intent());
     stepper.stopping = true;
-    stepper.finish(Input::Begin);
+    stepper.finish(PortAnswer::Begin);
     assert_eq!(fresh.counts().mutations, 0);
 }
 
@@ -302,11 +302,11 @@ fn the_witness_comes_before_the_dispatching_cas_and_without_it_there_is_none() {
 }
 
 /// A worker that has revalidated the catalogs and is about to read the authority for the last time.
-fn before_the_last_read(world: &World) -> (Stepper, Call) {
+fn before_the_last_read(world: &World) -> (Stepper, PortCall) {
     let mut stepper = Stepper::new(world, &intent());
-    let call = stepper.until(Input::Begin, |call| matches!(call, Call::Witness(..)));
+    let call = stepper.until(PortAnswer::Begin, |call| matches!(call, PortCall::Witness(..)));
     let shown = stepper.perform(call);
-    let call = stepper.until(shown, |call| matches!(call, Call::ReadSlot(_)));
+    let call = stepper.until(shown, |call| matches!(call, PortCall::ReadRecord(_)));
     (stepper, call)
 }
 
@@ -339,7 +339,7 @@ fn an_observation_is_discarded_when_the_record_moved_under_it() {
     let dispatching = record_in(Phase::Dispatching, 2);
     world.lock().slot.push(VersionedRow { row: dispatching.encode(), version: 0 });
     let mut stepper = Stepper::new(&world, &intent());
-    let call = stepper.until(Input::Begin, |call| matches!(call, Call::Members(_)));
+    let call = stepper.until(PortAnswer::Begin, reads_tables);
     let mut moved = dispatching;
     moved.phase = Phase::InProgress;
     world.lock().slot.push(VersionedRow { row: moved.encode(), version: 1 });
@@ -359,7 +359,9 @@ fn what_finishes_between_two_reads_is_no_contradiction() {
     crate::support::run::one(&world, &intent(), Default::default()).expect("no crash");
     assert_eq!(world.publications(), 1);
     let mut stepper = Stepper::new(&world, &intent());
-    let first = stepper.until(Input::Begin, |call| matches!(call, Call::Scan(..) | Call::Members(_)));
+    let first = stepper.until(PortAnswer::Begin, |call| {
+        matches!(call, PortCall::Scan { .. } | PortCall::Members { .. } | PortCall::States(_))
+    });
     let read = stepper.perform(first);
     // Read before the members, the queue can only be behind them: a mixed or early state, never a false end.
     world.lock().execute_all();

@@ -4,7 +4,7 @@
 use crate::support::build::{ALIEN, TARGET, intent, inventory, record_in, root, server};
 use crate::support::ports::Worker;
 use crate::support::run::one;
-use crate::support::stepper::Stepper;
+use crate::support::stepper::{Stepper, reads_tables};
 use crate::support::world::{Execution, World};
 use futures::executor::block_on;
 use publication_protocol::authority::control_table::FacadeBinding;
@@ -15,7 +15,7 @@ use publication_protocol::driver::ports::ControlTable;
 use publication_protocol::driver::verdict::{
     ClusterName, Outcome, Ports, look_at_cluster, pass_over_cluster,
 };
-use publication_protocol::driver::{Call, End, Input, Memory, Requeue};
+use publication_protocol::driver::{End, Memory, PortAnswer, PortCall, Requeue};
 use publication_protocol::record::{Record, VersionedRow};
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::identity::ServerUuid;
@@ -28,7 +28,7 @@ fn a_deleted_object_releases_its_slot_although_a_member_is_silent() {
     Stepper::new(&world, &intent()).until_cas("DISPATCHING");
     assert!(!world.lock().witnesses.is_empty(), "the object has shown the version that is read");
     world.lock().members[1].up = false;
-    Stepper::new(&world, &Intent { deleted: true, ..intent() }).finish(Input::Begin);
+    Stepper::new(&world, &Intent { deleted: true, ..intent() }).finish(PortAnswer::Begin);
     assert_eq!(world.phases(), ["PREPARED", "RELEASED"]);
 }
 
@@ -37,11 +37,11 @@ fn a_deleted_object_releases_its_slot_although_a_member_is_silent() {
 fn a_record_that_never_rests_ends_the_pass() {
     let world = World::new(2, true);
     world.lock().execution = Execution::Manual;
-    let first = Stepper::new(&world, &intent()).finish(Input::Begin);
+    let first = Stepper::new(&world, &intent()).finish(PortAnswer::Begin);
     let mut stepper = Stepper::with(&world, &intent(), first.memory);
-    let (mut call, mut observations) = (stepper.next(Input::Begin), 0);
-    while !matches!(call, Call::Finish(_)) {
-        if matches!(call, Call::Members(_)) {
+    let (mut call, mut observations) = (stepper.next(PortAnswer::Begin), 0);
+    while !matches!(call, PortCall::Finish(_)) {
+        if reads_tables(&call) {
             observations += 1;
             assert!(observations < 100, "without end");
             let mut row = world.lock().slot.last().cloned().expect("a row");
@@ -51,7 +51,7 @@ fn a_record_that_never_rests_ends_the_pass() {
         let input = stepper.perform(call);
         call = stepper.next(input);
     }
-    let Call::Finish(report) = call else { panic!("{call:?}") };
+    let PortCall::Finish(report) = call else { panic!("{call:?}") };
     assert_eq!((report.end, report.requeue, observations), (End::Waiting, Requeue::Now, 8));
 }
 
@@ -61,20 +61,25 @@ fn the_queue_is_asked_for_what_is_open_and_only_while_it_matters() {
     let world = World::new(2, true);
     let row = record_in(Phase::Committed, 2).encode();
     world.lock().slot.push(VersionedRow { row, version: 0 });
-    let is_read = |call: &Call| matches!(call, Call::Scan(..) | Call::Members(_));
-    let call = Stepper::new(&world, &intent()).until(Input::Begin, is_read);
-    assert!(matches!(call, Call::Members(_)), "its receipt is stored: {call:?}");
+    let is_read = |call: &PortCall| {
+        matches!(call, PortCall::Scan { .. } | PortCall::Members { .. } | PortCall::States(_))
+    };
+    let call = Stepper::new(&world, &intent()).until(PortAnswer::Begin, is_read);
+    assert!(reads_tables(&call), "its receipt is stored: {call:?}");
     // Another worker completes the operation while this one sends: its drop was never found (G-5).
     let world = World::new(2, true);
     let mut stepper = Stepper::new(&world, &intent());
-    let send = stepper.until(Input::Begin, |call| matches!(call, Call::Send(..)));
+    let send = stepper.until(PortAnswer::Begin, |call| matches!(call, PortCall::Send(..)));
     // Without an answer, the record is read again first.
     drop(stepper.perform(send));
-    let sent = Input::Sent(publication_protocol::driver::ports::SendOutcome::Unknown);
+    let sent = PortAnswer::Sent {
+        outcome: publication_protocol::driver::ports::SendOutcome::Unknown,
+        refusal: None,
+    };
     let completed = Record { phase: Phase::Completed, ..record_in(Phase::DropPending, 2) };
     world.lock().slot.push(VersionedRow { row: completed.encode(), version: 9 });
     let call = stepper.until(sent, is_read);
-    assert!(matches!(call, Call::Members(_)), "{call:?}");
+    assert!(reads_tables(&call), "{call:?}");
     let read = stepper.perform(call);
     assert_eq!(stepper.finish(read).end, End::Succeeded);
 }
@@ -103,12 +108,12 @@ fn endpoints_that_reach_other_servers_are_noticed_before_the_dispatch() {
     for alter in [elsewhere as fn(&mut AuthorityRead), missing] {
         let world = World::new(2, true);
         let mut stepper = Stepper::new(&world, &intent());
-        let call = stepper.until(Input::Begin, |call| matches!(call, Call::Witness(..)));
+        let call = stepper.until(PortAnswer::Begin, |call| matches!(call, PortCall::Witness(..)));
         let shown = stepper.perform(call);
-        let call = stepper.until(shown, |call| matches!(call, Call::ReadSlot(_)));
-        let Input::Slot(mut read) = stepper.perform(call) else { panic!("a read of the slot") };
+        let call = stepper.until(shown, |call| matches!(call, PortCall::ReadRecord(_)));
+        let PortAnswer::Record(mut read) = stepper.perform(call) else { panic!("a read of the slot") };
         alter(&mut read);
-        let report = stepper.done(Input::Slot(read));
+        let report = stepper.done(PortAnswer::Record(read));
         assert_eq!(
             (report.findings[0].code, report.findings[0].rule),
             (ErrorCode::IncompleteInventory, "D-1")

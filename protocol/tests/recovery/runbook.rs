@@ -11,7 +11,7 @@ use crate::support::verdicts::{
 use crate::support::world::{Execution, Fault, World};
 use publication_protocol::authority::{MutationAnswer, MutationOutcome};
 use publication_protocol::driver::intent::Intent;
-use publication_protocol::driver::{Call, End, Input, Memory, Report};
+use publication_protocol::driver::{End, Memory, PortAnswer, PortCall, Report};
 use publication_protocol::record::Record;
 use publication_protocol::strategy::exchange::classify::Classification;
 use publication_protocol::types::canonical::Digest;
@@ -242,7 +242,7 @@ fn of_a_lost_answer() {
             world.lock().apply(&mutation);
         }
         let lost = MutationAnswer { outcome: MutationOutcome::Unknown, transport_calls: 1 };
-        let report = stepper.done(Input::Mutated(lost));
+        let report = stepper.done(PortAnswer::Mutated(lost));
         assert_eq!(report.findings[0].code, ErrorCode::CasOutcomeUnknown);
         succeeds(&world);
         world.judge();
@@ -257,7 +257,7 @@ fn of_a_lost_race() {
     let mut slow = Stepper::new(&world, &intent());
     let (server, mutation) = slow.until_cas("PREPARED");
     one(&world, &intent(), Memory::default()).expect("no crash");
-    let input = slow.perform(Call::Mutate(server, mutation));
+    let input = slow.perform(PortCall::Mutate(server, mutation));
     assert_eq!(slow.finish(input).findings[0].code, ErrorCode::CasConflict);
     succeeds(&world);
     world.judge();
@@ -348,7 +348,7 @@ fn of_a_halted_operator() {
             world.lock().apply(&mutation);
         }
         let twice = MutationAnswer { outcome: MutationOutcome::Acknowledged, transport_calls: 2 };
-        let report = stepper.done(Input::Mutated(twice));
+        let report = stepper.done(PortAnswer::Mutated(twice));
         assert_eq!((report.end, report.findings[0].code), (End::Halted, ErrorCode::InternalInvariant));
         if taken {
             unknown(&world, "EntryNotFound");

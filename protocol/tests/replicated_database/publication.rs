@@ -4,15 +4,18 @@
 
 use crate::replicated_database::log::{ABANDONED, COMMITTED, PATH, database, entry, local, log, replica};
 use crate::support::build::{self, CANDIDATE, NEW, OLD, TARGET};
+use crate::support::fake_catalog::{FakeCatalog, catalog_port};
 use crate::support::ports::Worker;
 use crate::support::verdicts::slot_name;
 use crate::support::world::{Execution, World};
 use futures::executor::block_on;
 use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::authority::DispatchPermit;
-use publication_protocol::driver::ports::{Catalog, Ddl, Order, SendOutcome};
-use publication_protocol::driver::publisher::{Ports, pass};
-use publication_protocol::driver::{End, Memory, Report, verdict};
+use publication_protocol::authority::local::{LocalOutcome, LocalPermit};
+use publication_protocol::authority::refusal::Refusal;
+use publication_protocol::driver::ports::{Ddl, Order, SendOutcome};
+use publication_protocol::driver::publisher::{Ports, drive};
+use publication_protocol::driver::{Driver, End, Memory, Report, verdict};
 use publication_protocol::observation::backlog::Backlog;
 use publication_protocol::observation::database::{DatabaseAnswer, DatabaseAsk, LogEntries};
 use publication_protocol::observation::failure::ReadFailure;
@@ -21,7 +24,7 @@ use publication_protocol::observation::queue::QueueRow;
 use publication_protocol::record::Record;
 use publication_protocol::sql::parse::Statement;
 use publication_protocol::strategy::exchange::classify::Classification;
-use publication_protocol::types::identity::CorrelationToken;
+use publication_protocol::types::identity::{CorrelationToken, ServerUuid};
 use publication_protocol::types::phase::Phase;
 
 type Change = fn(&mut DatabaseAnswer);
@@ -47,7 +50,8 @@ impl Servers {
     fn pass(&self) -> Report {
         let worker = &self.worker;
         let ports = Ports { control: worker, catalog: self, ddl: self, owners: worker, environment: worker };
-        let report = block_on(pass(build::intent(), Memory::default(), &ports, || false));
+        let report =
+            block_on(drive(&mut Driver::new(build::intent(), Memory::default()), &ports, || false, |_| {}));
         worker.world.judge();
         report
     }
@@ -58,7 +62,7 @@ impl Servers {
     }
 }
 
-impl Catalog for Servers {
+impl FakeCatalog for Servers {
     async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
         let engine = if self.admitted() { self.later_engine } else { "Replicated" };
         let mut answer = self.worker.members(ask).await;
@@ -97,13 +101,15 @@ impl Catalog for Servers {
     }
 }
 
+catalog_port!(Servers);
+
 impl Ddl for Servers {
-    async fn send(&self, permit: DispatchPermit, order: &Order) -> SendOutcome {
+    async fn send(&self, permit: DispatchPermit, order: &Order) -> (SendOutcome, Option<Refusal>) {
         assert!(permit.allows(&order.statement) && order.statement.cluster.is_empty(), "{order:?}");
         let on_cluster = Statement { cluster: build::names().cluster, ..order.statement.clone() };
         assert!(!permit.allows(&on_cluster));
         self.worker.world.lock().enqueue(permit.token().as_str(), &on_cluster);
-        SendOutcome::Answered
+        (SendOutcome::Answered, None)
     }
 
     async fn scan(&self, _: &str, _: &[CorrelationToken]) -> Result<Vec<QueueRow>, ReadFailure> {
@@ -112,6 +118,19 @@ impl Ddl for Servers {
 
     async fn backlog(&self, _: &str) -> Result<Vec<Backlog>, ReadFailure> {
         panic!("the DDL queue was read")
+    }
+
+    async fn scan_on(
+        &self,
+        _: &ServerUuid,
+        _: &str,
+        _: &[CorrelationToken],
+    ) -> Result<Vec<QueueRow>, ReadFailure> {
+        Err(ReadFailure::Unavailable)
+    }
+
+    async fn send_local(&self, permits: Vec<LocalPermit>) -> Vec<LocalOutcome> {
+        vec![LocalOutcome::NotSent; permits.len()]
     }
 }
 

@@ -5,6 +5,7 @@ mod prune;
 mod rollback;
 
 use crate::support::build::{self, ALIEN, CANDIDATE, NEW, OLD, TARGET};
+use crate::support::fake_catalog::{FakeCatalog, catalog_port};
 use crate::support::ports::Worker;
 use crate::support::run::until_end;
 use crate::support::world::{Fault, Inner, Watch, World};
@@ -16,7 +17,7 @@ use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::authority::Mutation;
 use publication_protocol::driver::drift::{Difference, Published};
 use publication_protocol::driver::intent::Intent;
-use publication_protocol::driver::ports::{Catalog, Processes};
+use publication_protocol::driver::ports::Processes;
 use publication_protocol::driver::publisher::{Ports, Request, reconcile};
 use publication_protocol::driver::upkeep::{self, Upkeep};
 use publication_protocol::driver::verdict::SlotName;
@@ -204,7 +205,7 @@ fn generations_are_inherited_and_the_fifth_pushes_out_the_first() {
 /// On these servers one table is above `max_table_size_to_drop`.
 struct Limited(Worker, String);
 
-impl Catalog for Limited {
+impl FakeCatalog for Limited {
     async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
         self.0.members(ask).await
     }
@@ -218,6 +219,8 @@ impl Catalog for Limited {
         sizes
     }
 }
+
+catalog_port!(Limited);
 
 impl Processes for Limited {
     async fn running(&self, ids: &[String]) -> Option<bool> {

@@ -1,6 +1,7 @@
 //! which candidates are dropped, and a prune against a publication and a rollback at every step of both.
 
 use super::*;
+use crate::support::fake_catalog::{FakeCatalog, catalog_port};
 use publication_protocol::admission::leftover::{Leftover, Mention};
 use publication_protocol::admission::preflight::{Definition, MemberFacts};
 use publication_protocol::driver::prune::Pruner;
@@ -239,7 +240,7 @@ fn a_retired_table_is_dropped_only_as_a_new_servers_copy_of_an_earlier_table() {
 /// The second replica reports something more.
 struct Obstructed(Worker, fn(&mut MemberFacts));
 
-impl Catalog for Obstructed {
+impl FakeCatalog for Obstructed {
     async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
         self.0.members(ask).await
     }
@@ -249,6 +250,8 @@ impl Catalog for Obstructed {
         answer
     }
 }
+
+catalog_port!(Obstructed);
 
 // proves: R-8, G-3
 #[test]

@@ -3,6 +3,7 @@
 
 use crate::support::build::{CANDIDATE, TARGET, intent, inventory, names, server};
 use crate::support::facts::{SECOND, judged, one, says, table};
+use crate::support::fake_catalog::{FakeCatalog, catalog_port};
 use crate::support::ports::Worker;
 use crate::support::world::World;
 use publication_protocol::admission::Terms;
@@ -11,7 +12,6 @@ use publication_protocol::admission::distribution::{
 };
 use publication_protocol::admission::preflight::{Definition, DependentKind, PreflightAnswer, PreflightAsk};
 use publication_protocol::driver::intent::Intent;
-use publication_protocol::driver::ports::Catalog;
 use publication_protocol::driver::publisher::{Ports, Request, reconcile};
 use publication_protocol::driver::{End, ObjectState, Report, Tracker};
 use publication_protocol::observation::failure::{ReadFailure, Silence};
@@ -135,7 +135,7 @@ struct Shards {
     written_at: u64,
 }
 
-impl Catalog for Shards {
+impl FakeCatalog for Shards {
     async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
         self.worker.members(ask).await
     }
@@ -160,6 +160,8 @@ impl Catalog for Shards {
         scans.iter().map(|scan| (scan.server.clone(), Ok(scanned("Int32", misplaced)))).collect()
     }
 }
+
+catalog_port!(Shards);
 
 fn pass(shards: &Shards, tracker: &mut Tracker) -> Report {
     let worker = &shards.worker;

@@ -1,6 +1,7 @@
 //! The rows behind the world's candidate, and passes that check them.
 
 use super::build::{self, CANDIDATE, TARGET};
+use super::fake_catalog::{FakeCatalog, catalog_port};
 use super::ports::Worker;
 use super::world::World;
 use publication_protocol::admission::Terms;
@@ -10,7 +11,6 @@ use publication_protocol::admission::checks::{
 };
 use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::driver::intent::Intent;
-use publication_protocol::driver::ports::Catalog;
 use publication_protocol::driver::publisher::{Ports, Request, reconcile};
 use publication_protocol::driver::{Conclusion, ObjectState, Tracker};
 use publication_protocol::observation::members::{MembersAnswer, MembersAsk};
@@ -116,7 +116,7 @@ pub trait Content: Sync {
 /// A worker that can read contents too.
 pub struct Reader<C>(pub Worker, pub C);
 
-impl<C: Content> Catalog for Reader<C> {
+impl<C: Content> FakeCatalog for Reader<C> {
     async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
         self.0.members(ask).await
     }
@@ -133,6 +133,8 @@ impl<C: Content> Catalog for Reader<C> {
         self.1.read(ask)
     }
 }
+
+catalog_port!(Reader<C>, C: Content);
 
 impl Content for Contents {
     fn read(&self, _: &ContentAsk) -> ContentAnswer {

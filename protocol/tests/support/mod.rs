@@ -5,6 +5,7 @@ pub mod build;
 pub mod contents;
 pub mod ddl_queue;
 pub mod facts;
+pub mod fake_catalog;
 pub mod keys;
 pub mod ports;
 pub mod proof;

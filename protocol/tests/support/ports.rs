@@ -1,17 +1,19 @@
 //! One worker's hold on the world: implements the ports, counts, injects faults, and can stop before each call.
 
 use super::build::TARGET;
+use super::fake_catalog::{FakeCatalog, catalog_port};
 use super::world::{Fault, Inner, World};
 use super::{build, facts, shards};
 use publication_protocol::admission::activity::{ActivityAnswer, MemberActivity, RunningQuery};
 use publication_protocol::admission::preflight::rights::Right;
 use publication_protocol::admission::preflight::{FailedRead, PreflightAnswer, PreflightAsk};
 use publication_protocol::authority::control_table::BINDING_KEY;
+use publication_protocol::authority::local::{LocalOutcome, LocalPermit};
 use publication_protocol::authority::read::AuthorityRead;
 use publication_protocol::authority::refusal::Refusal;
 use publication_protocol::authority::{DispatchPermit, Mutation, MutationAnswer, MutationOutcome, Now};
 use publication_protocol::driver::ports::{
-    Catalog, ControlTable, Ddl, Environment, Order, Owners, Processes, SendOutcome,
+    ControlTable, Ddl, Environment, Order, Owners, Processes, SendOutcome,
 };
 use publication_protocol::observation::backlog::Backlog;
 use publication_protocol::observation::failure::ReadFailure;
@@ -180,7 +182,7 @@ impl ControlTable for Worker {
     }
 }
 
-impl Catalog for Worker {
+impl FakeCatalog for Worker {
     async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
         let lost = || MembersAnswer {
             members: vec![],
@@ -228,6 +230,8 @@ impl Catalog for Worker {
         self.call("preflight", effect, || unread_preflight(vec![(label(1), ReadFailure::Unavailable)])).await
     }
 }
+
+catalog_port!(Worker);
 
 fn read_members(inner: &mut Inner, ask: &MembersAsk, read: Range<usize>) -> MembersAnswer {
     inner.counts.member_reads += 1;
@@ -293,11 +297,7 @@ fn read_preflight(inner: &mut Inner, ask: &PreflightAsk) -> PreflightAnswer {
 }
 
 impl Ddl for Worker {
-    async fn send(&self, permit: DispatchPermit, order: &Order) -> SendOutcome {
-        self.dispatch(permit, order).await.0
-    }
-
-    async fn dispatch(&self, permit: DispatchPermit, order: &Order) -> (SendOutcome, Option<Refusal>) {
+    async fn send(&self, permit: DispatchPermit, order: &Order) -> (SendOutcome, Option<Refusal>) {
         // The permit is redeemed when the first byte is written, which is when the call is let through.
         let effect = |inner: &mut Inner| {
             let error = inner.send_error.take().or(inner.send_errors.get(permit.action().as_str()).copied());
@@ -346,6 +346,10 @@ impl Ddl for Worker {
             Ok(inner.unfinished())
         };
         self.call("backlog", effect, || Err(ReadFailure::Unavailable)).await
+    }
+
+    async fn send_local(&self, permits: Vec<LocalPermit>) -> Vec<LocalOutcome> {
+        vec![LocalOutcome::NotSent; permits.len()]
     }
 }
 

@@ -3,6 +3,7 @@
 use super::build::{self, CANDIDATE, DEADLINES, NEW, OLD, TARGET};
 use super::contents::{approval, table};
 use super::ddl_queue::execute_on;
+use super::fake_catalog::{FakeCatalog, catalog_port};
 use super::ports::Worker;
 use super::verdicts::slot_name;
 use super::world::World;
@@ -15,8 +16,9 @@ use publication_protocol::admission::checks::{
 use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::authority::DispatchPermit;
 use publication_protocol::authority::local::{LocalOutcome, LocalPermit};
+use publication_protocol::authority::refusal::Refusal;
 use publication_protocol::driver::intent::Intent;
-use publication_protocol::driver::ports::{Catalog, Ddl, Order, Processes, SendOutcome};
+use publication_protocol::driver::ports::{Ddl, Order, Processes, SendOutcome};
 use publication_protocol::driver::publisher::{Ports, Request, reconcile};
 use publication_protocol::driver::upkeep::{self, Remembered, Upkeep};
 use publication_protocol::driver::verdict::{self, Outcome};
@@ -31,7 +33,7 @@ use publication_protocol::record::{Direction, Extension, Record};
 use publication_protocol::sql::local::Local;
 use publication_protocol::sql::parse::Ddl as Text;
 use publication_protocol::types::code::ErrorCode;
-use publication_protocol::types::identity::CorrelationToken;
+use publication_protocol::types::identity::{CorrelationToken, ServerUuid};
 use publication_protocol::verdict::Afresh;
 use publication_protocol::verdict::repair::RepairVerdict;
 use std::sync::{Mutex, MutexGuard};
@@ -83,7 +85,7 @@ impl Servers {
     }
 }
 
-impl Catalog for Servers {
+impl FakeCatalog for Servers {
     async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
         let mut answer = self.worker.members(ask).await;
         let guard = build::generation(GUARD).zookeeper_path;
@@ -124,6 +126,8 @@ impl Catalog for Servers {
     }
 }
 
+catalog_port!(Servers);
+
 impl Processes for Servers {
     async fn running(&self, ids: &[String]) -> Option<bool> {
         self.worker.running(ids).await
@@ -131,8 +135,8 @@ impl Processes for Servers {
 }
 
 impl Ddl for Servers {
-    async fn send(&self, permit: DispatchPermit, order: &Order) -> SendOutcome {
-        self.worker.send(permit, order).await
+    async fn send(&self, permit: DispatchPermit, order: &Order) -> (SendOutcome, Option<Refusal>) {
+        (self.worker.send(permit, order).await.0, None)
     }
 
     async fn scan(&self, cluster: &str, tokens: &[CorrelationToken]) -> Result<Vec<QueueRow>, ReadFailure> {
@@ -166,6 +170,15 @@ impl Ddl for Servers {
             }
         };
         permits.into_iter().map(send).collect()
+    }
+
+    async fn scan_on(
+        &self,
+        _: &ServerUuid,
+        _: &str,
+        _: &[CorrelationToken],
+    ) -> Result<Vec<QueueRow>, ReadFailure> {
+        Err(ReadFailure::Unavailable)
     }
 }
 

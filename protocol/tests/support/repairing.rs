@@ -1,5 +1,6 @@
 //! What the world's servers can do beside the ports of a worker: content versions, and the statements of a repair.
 
+use super::fake_catalog::{FakeCatalog, catalog_port};
 use crate::support::build;
 use crate::support::contents::table;
 use crate::support::ddl_queue::execute_on;
@@ -10,7 +11,7 @@ use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::authority::DispatchPermit;
 use publication_protocol::authority::local::{LocalOutcome, LocalPermit};
 use publication_protocol::authority::refusal::Refusal;
-use publication_protocol::driver::ports::{Catalog, Ddl, Order, Processes, SendOutcome};
+use publication_protocol::driver::ports::{Ddl, Order, Processes, SendOutcome};
 use publication_protocol::observation::backlog::Backlog;
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::members::{MembersAnswer, MembersAsk};
@@ -22,7 +23,7 @@ use publication_protocol::types::identity::{CorrelationToken, ServerUuid};
 /// A table's content version is the generation of `version of <table>`. A member that refuses `repair` fails its EXCHANGE.
 pub struct Reader(pub Worker);
 
-impl Catalog for Reader {
+impl FakeCatalog for Reader {
     async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
         self.0.members(ask).await
     }
@@ -50,6 +51,8 @@ impl Catalog for Reader {
     }
 }
 
+catalog_port!(Reader);
+
 impl Processes for Reader {
     async fn running(&self, ids: &[String]) -> Option<bool> {
         self.0.running(ids).await
@@ -57,11 +60,8 @@ impl Processes for Reader {
 }
 
 impl Ddl for Reader {
-    async fn send(&self, permit: DispatchPermit, order: &Order) -> SendOutcome {
+    async fn send(&self, permit: DispatchPermit, order: &Order) -> (SendOutcome, Option<Refusal>) {
         self.0.send(permit, order).await
-    }
-    async fn dispatch(&self, permit: DispatchPermit, order: &Order) -> (SendOutcome, Option<Refusal>) {
-        self.0.dispatch(permit, order).await
     }
     async fn scan(&self, cluster: &str, tokens: &[CorrelationToken]) -> Result<Vec<QueueRow>, ReadFailure> {
         self.0.scan(cluster, tokens).await

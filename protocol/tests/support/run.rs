@@ -4,8 +4,10 @@ use super::ports::Worker;
 use super::world::World;
 use futures::task::noop_waker;
 use publication_protocol::driver::intent::Intent;
-use publication_protocol::driver::publisher::{Ports, Request, reconcile, resume};
-use publication_protocol::driver::{Conclusion, End, Memory, ObjectState, Report, Requeue, Retries, Tracker};
+use publication_protocol::driver::publisher::{Ports, Request, drive, reconcile};
+use publication_protocol::driver::{
+    Conclusion, Driver, End, Memory, ObjectState, Report, Requeue, Retries, Tracker, history,
+};
 use publication_protocol::receipt::{self, Document, Flaw, Look, Scene, merged, verify};
 use std::cell::Cell;
 use std::pin::Pin;
@@ -41,12 +43,12 @@ pub fn begin_with(
     kept: Rc<Cell<Retries>>,
     stopping: impl Fn() -> bool + 'static,
 ) -> Pass {
-    let mut retries = kept.take();
+    let mut driver = Driver::new(intent, memory).with_retries(kept.take());
     Box::pin(async move {
         let ports =
             Ports { control: &worker, catalog: &worker, ddl: &worker, owners: &worker, environment: &worker };
-        let report = resume(intent, memory, &mut retries, &ports, stopping, |_| {}).await;
-        kept.set(retries);
+        let report = drive(&mut driver, &ports, stopping, |_| {}).await;
+        kept.set(driver.retries().clone());
         report
     })
 }
@@ -80,7 +82,7 @@ impl Receipts {
 
     /// The same, and what is wrong with it.
     pub fn flaws(&mut self, report: &Report, now_ms: u64) -> Vec<Flaw> {
-        self.history = merged(&self.history, &receipt::history(report, now_ms));
+        self.history = merged(&self.history, &history(report, now_ms));
         if matches!(report.end, End::Waiting | End::Gone) {
             return Vec::new();
         }

@@ -4,9 +4,11 @@ use super::ports::Worker;
 use super::world::World;
 use futures::executor::block_on;
 use publication_protocol::authority::Mutation;
+use publication_protocol::driver::examination::{Answer, Read};
 use publication_protocol::driver::intent::Intent;
-use publication_protocol::driver::ports::{Catalog, ControlTable, Ddl, Environment, Owners};
-use publication_protocol::driver::{Call, Driver, Input, Memory, Report, Tick};
+use publication_protocol::driver::ports::{Catalog, ControlTable, Ddl, Environment, FirstReads, Owners};
+use publication_protocol::driver::{Driver, Memory, PortAnswer, PortCall, Report, Tick};
+use publication_protocol::observation::members::MembersAnswer;
 use publication_protocol::types::identity::ServerUuid;
 
 pub struct Stepper {
@@ -30,35 +32,46 @@ impl Stepper {
         Self { worker, driver: Driver::new(intent, memory), stopping: false }
     }
 
-    pub fn next(&mut self, input: Input) -> Call {
+    pub fn next(&mut self, input: PortAnswer) -> PortCall {
         let tick = Tick { now: self.worker.now(), random: self.worker.random(), stopping: self.stopping };
-        self.driver.next(input, &tick)
+        self.driver.step(input, &tick)
     }
 
-    pub fn perform(&mut self, call: Call) -> Input {
+    pub fn perform(&mut self, call: PortCall) -> PortAnswer {
         let worker = &self.worker;
         match call {
-            Call::ReadSlot(key) => Input::Slot(block_on(worker.read_all(&key))),
-            Call::Members(ask) => {
-                if self.driver.needs_activity() {
-                    self.driver.activity_read(block_on(worker.activity()));
-                }
-                Input::Members(block_on(worker.members(&ask)))
+            PortCall::ReadRecord(key) => PortAnswer::Record(block_on(worker.read_all(&key))),
+            PortCall::Members { ask, beside } => {
+                let FirstReads { members, activity, .. } = block_on(worker.first_reads(&ask, &beside));
+                PortAnswer::Members { members, activity, further: Vec::new() }
             }
-            Call::Preflight(ask) => Input::Preflight(block_on(worker.preflight(&ask))),
-            Call::Scan(cluster, tokens) => Input::Scan(block_on(worker.scan(&cluster, &tokens))),
-            Call::Backlog(cluster) => Input::Backlog(block_on(worker.backlog(&cluster))),
-            Call::Mutate(server, mutation) => Input::Mutated(block_on(worker.mutate(&server, &mutation))),
-            Call::ReadExact(server, key) => Input::Exact(block_on(worker.read_exact(&server, &key))),
-            Call::Witness(root, version) => Input::Witnessed(block_on(worker.witness(root, version))),
-            Call::OwnerGone(owner) => Input::OwnerGone(block_on(worker.owner_gone(&owner))),
-            Call::Send(permit, order) => Input::Sent(block_on(worker.send(permit, &order))),
-            Call::Finish(report) => panic!("ended early: {report:?}"),
+            PortCall::States(ask) => tables_read(block_on(worker.states(&ask))),
+            PortCall::Examine(Read::Preflight(ask)) => {
+                PortAnswer::Examined(Answer::Preflight(block_on(worker.preflight(&ask))))
+            }
+            PortCall::Scan { cluster, tokens, .. } => {
+                PortAnswer::Scan(block_on(worker.scan(&cluster, &tokens)))
+            }
+            PortCall::Backlog(cluster) => PortAnswer::Backlog(block_on(worker.backlog(&cluster))),
+            PortCall::Mutate(server, mutation) => {
+                PortAnswer::Mutated(block_on(worker.mutate(&server, &mutation)))
+            }
+            PortCall::ReadExact(server, key) => PortAnswer::Exact(block_on(worker.read_exact(&server, &key))),
+            PortCall::Witness(root, version) => {
+                PortAnswer::Witnessed(block_on(worker.witness(root, version)))
+            }
+            PortCall::OwnerGone(owner) => PortAnswer::OwnerGone(block_on(worker.owner_gone(&owner))),
+            PortCall::Send(permit, order) => {
+                let (outcome, refusal) = block_on(worker.send(permit, &order));
+                PortAnswer::Sent { outcome, refusal }
+            }
+            PortCall::Finish(report) => panic!("ended early: {report:?}"),
+            other => panic!("the world has no answer to {other:?}"),
         }
     }
 
     /// Goes on until a call of interest, which is not performed.
-    pub fn until(&mut self, input: Input, of_interest: impl Fn(&Call) -> bool) -> Call {
+    pub fn until(&mut self, input: PortAnswer, of_interest: impl Fn(&PortCall) -> bool) -> PortCall {
         let mut call = self.next(input);
         while !of_interest(&call) {
             let input = self.perform(call);
@@ -68,32 +81,41 @@ impl Stepper {
     }
 
     /// Goes on to the end of the pass.
-    pub fn finish(&mut self, input: Input) -> Report {
-        match self.until(input, |call| matches!(call, Call::Finish(_))) {
-            Call::Finish(report) => *report,
+    pub fn finish(&mut self, input: PortAnswer) -> Report {
+        match self.until(input, |call| matches!(call, PortCall::Finish(_))) {
+            PortCall::Finish(report) => *report,
             other => panic!("{other:?}"),
         }
     }
 
     /// Stops before the CAS that writes this phase.
     pub fn until_cas(&mut self, phase: &str) -> (ServerUuid, Mutation) {
-        match self.until(Input::Begin, |call| writes(call, phase)) {
-            Call::Mutate(server, mutation) => (server, mutation),
+        match self.until(PortAnswer::Begin, |call| writes(call, phase)) {
+            PortCall::Mutate(server, mutation) => (server, mutation),
             other => panic!("{other:?}"),
         }
     }
 
-    pub fn done(&mut self, input: Input) -> Report {
+    pub fn done(&mut self, input: PortAnswer) -> Report {
         match self.next(input) {
-            Call::Finish(report) => *report,
+            PortCall::Finish(report) => *report,
             other => panic!("expected the end, got {other:?}"),
         }
     }
 }
 
-fn writes(call: &Call, phase: &str) -> bool {
+pub fn reads_tables(call: &PortCall) -> bool {
+    matches!(call, PortCall::Members { .. } | PortCall::States(_))
+}
+
+/// The answer to such a call, with nothing beside the tables.
+pub fn tables_read(members: MembersAnswer) -> PortAnswer {
+    PortAnswer::Members { members, activity: None, further: Vec::new() }
+}
+
+fn writes(call: &PortCall, phase: &str) -> bool {
     match call {
-        Call::Mutate(_, Mutation::Insert(row) | Mutation::Update { row, .. }) => row.phase == phase,
+        PortCall::Mutate(_, Mutation::Insert(row) | Mutation::Update { row, .. }) => row.phase == phase,
         _ => false,
     }
 }

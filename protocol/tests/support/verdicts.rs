@@ -7,7 +7,7 @@ use super::world::World;
 use futures::executor::block_on;
 use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::verdict::{Outcome, Ports, SlotName, look, pass};
-use publication_protocol::driver::{Call, Input, Memory};
+use publication_protocol::driver::{Memory, PortAnswer, PortCall};
 use publication_protocol::observation::generation::TableFact;
 use publication_protocol::observation::members::MembersAnswer;
 use publication_protocol::receipt::{self, Scene, verify};
@@ -164,17 +164,17 @@ pub fn until_send(world: &World, intent: &Intent, nth: usize) -> (String, Statem
     let (mut seen, mut memory) = (0, Memory::default());
     for _ in 0..100 {
         let mut stepper = Stepper::with(world, intent, std::mem::take(&mut memory));
-        let mut input = Input::Begin;
+        let mut input = PortAnswer::Begin;
         memory = loop {
             match stepper.next(input) {
-                Call::Send(permit, order) => {
+                PortCall::Send(permit, order) => {
                     seen += 1;
                     if seen == nth {
                         return (permit.token().as_str().to_owned(), order.statement);
                     }
-                    input = stepper.perform(Call::Send(permit, order));
+                    input = stepper.perform(PortCall::Send(permit, order));
                 }
-                Call::Finish(report) => break report.memory,
+                PortCall::Finish(report) => break report.memory,
                 call => input = stepper.perform(call),
             }
         };

@@ -38,7 +38,6 @@ use publication_protocol::admission::distribution::{LayoutAnswer, LayoutAsk, Sca
 use publication_protocol::admission::preflight::drop_limit::RetainedSizes;
 use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::authority::local::{LocalOutcome, SyncAsk};
-use publication_protocol::authority::read::AuthorityRead;
 use publication_protocol::driver::ports::{Beside, Catalog, FirstReads};
 use publication_protocol::observation::database::{DatabaseAnswer, DatabaseAsk};
 use publication_protocol::observation::failure::ReadFailure;
@@ -265,7 +264,6 @@ impl MemberCatalog {
     }
 }
 
-#[deny(clippy::missing_trait_methods, reason = "the defaults are for released programs, and do nothing")]
 impl Catalog for MemberCatalog {
     async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
         match ask.scope {
@@ -274,11 +272,11 @@ impl Catalog for MemberCatalog {
         }
     }
 
-    async fn first_reads(&self, ask: &MembersAsk, beside: &Beside) -> Option<FirstReads> {
-        Some(match &beside.preflight {
+    async fn first_reads(&self, ask: &MembersAsk, beside: &Beside) -> FirstReads {
+        match &beside.preflight {
             Some(preflight) => self.all_at_once(ask, beside, preflight).await,
             None => self.in_order(ask, beside).await,
-        })
+        }
     }
 
     async fn retained_sizes(&self, database: &str, target: &str) -> RetainedSizes {
@@ -302,10 +300,6 @@ impl Catalog for MemberCatalog {
             Scope::Cluster => self.through_one(ask).await,
             Scope::Each => self.each(ask, Depth::States).await,
         }
-    }
-
-    async fn members_then_slot(&self, ask: &MembersAsk, _: &str) -> (MembersAnswer, Option<AuthorityRead>) {
-        (self.members(ask).await, None)
     }
 
     async fn preflight(&self, ask: &PreflightAsk) -> PreflightAnswer {

@@ -113,13 +113,8 @@ impl DistributedDdl {
     }
 }
 
-#[deny(clippy::missing_trait_methods, reason = "the defaults are for released programs, and do nothing")]
 impl Ddl for DistributedDdl {
-    async fn send(&self, permit: DispatchPermit, order: &Order) -> SendOutcome {
-        self.dispatch(permit, order).await.0
-    }
-
-    async fn dispatch(&self, permit: DispatchPermit, order: &Order) -> (SendOutcome, Option<Refusal>) {
+    async fn send(&self, permit: DispatchPermit, order: &Order) -> (SendOutcome, Option<Refusal>) {
         // C-6: an order that differs from its permit is a bug of the caller. Neither statement is sent.
         if !permit.allows(&order.statement) {
             return (SendOutcome::NotSent(permit), None);

@@ -26,7 +26,7 @@ mod usage;
 pub mod versions;
 
 pub use crate::observation::backlog::{Backlog, EntryState};
-pub(crate) use drop_limit::RetainedSizes;
+pub use drop_limit::RetainedSizes;
 pub use subject::Subject;
 
 pub use grants::{cluster_rights, cluster_rights_with};

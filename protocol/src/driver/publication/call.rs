@@ -22,7 +22,8 @@ use crate::types::identity::{CorrelationToken, Random, RootId, ServerUuid};
 
 /// The next call of a port. It cannot be cloned, because it may hold a permit.
 #[derive(Debug)]
-pub(crate) enum PortCall {
+#[allow(missing_docs)]
+pub enum PortCall {
     /// Reads the Keeper record with this key on every replica.
     ReadRecord(String),
     /// Reads tables on every replica.
@@ -71,7 +72,8 @@ impl PortCall {
 
 /// The result of the last [`PortCall`].
 #[derive(Debug)]
-pub(crate) enum PortAnswer {
+#[allow(missing_docs)]
+pub enum PortAnswer {
     /// Starts the pass, or continues one that a set has stopped.
     Begin,
     Record(AuthorityRead),

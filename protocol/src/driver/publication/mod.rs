@@ -26,8 +26,7 @@ mod pass;
 mod repair;
 mod stage;
 
-pub use call::Tick;
-pub(crate) use call::{PortAnswer, PortCall};
+pub use call::{PortAnswer, PortCall, Tick};
 pub(crate) use dispatch::record_write::unwritten;
 #[cfg(test)]
 pub(crate) use in_set::gates::gates;
@@ -36,7 +35,7 @@ pub use in_set::other_set::Met;
 pub use outcome::conclusion::Conclusion;
 pub use outcome::drop_retry::{AcceptedRetry, RetryStatus};
 pub use outcome::object::{ObjectState, WaitedFor};
-pub(crate) use outcome::receipt;
+pub use outcome::receipt::history;
 pub use outcome::report::{End, Held, Report};
 pub use outcome::requeue::troubled;
 pub use outcome::retries::Retries;
@@ -47,7 +46,6 @@ use crate::admission::Terms;
 use crate::driver::due::Upkeep;
 use crate::driver::intent::Intent;
 use crate::driver::{Memory, Requeue, record_read};
-use crate::released::calls::Activity;
 use admit::prepare;
 use dispatch::record_write::After;
 use observe::Observing;
@@ -72,19 +70,23 @@ const POLLS_OFTEN_MAX: u32 = 16;
 pub struct Driver {
     pub(crate) pass: Pass,
     stage: Stage,
-    /// Only the released [`Self::next`] uses this.
-    pub(crate) activity: Activity,
 }
 
 impl Driver {
     /// Begins a pass.
     pub fn new(intent: Intent, memory: Memory) -> Self {
-        Self { pass: Pass::new(intent, memory), stage: Stage::Start, activity: Activity::default() }
+        Self { pass: Pass::new(intent, memory), stage: Stage::Start }
     }
 
-    pub(crate) fn with_retries(mut self, retries: Retries) -> Self {
+    /// Goes on with what earlier passes have tried.
+    pub fn with_retries(mut self, retries: Retries) -> Self {
         self.pass.retries = retries;
         self
+    }
+
+    /// What this pass and earlier ones have tried.
+    pub fn retries(&self) -> &Retries {
+        &self.pass.retries
     }
 
     pub(crate) fn with_terms(mut self, terms: Terms) -> Self {
@@ -98,7 +100,7 @@ impl Driver {
     }
 
     /// Takes the answer to the last call, and gives the next call. An answer that does not fit ends the pass without an effect.
-    pub(crate) fn step(&mut self, reply: PortAnswer, tick: &Tick) -> PortCall {
+    pub fn step(&mut self, reply: PortAnswer, tick: &Tick) -> PortCall {
         let pass = &mut self.pass;
         let mut then = std::mem::replace(&mut self.stage, Stage::Done).resume(pass, reply, tick);
         loop {
@@ -120,11 +122,5 @@ impl Driver {
                 Then::End(ending) => return PortCall::Finish(pass.finish(ending)),
             };
         }
-    }
-
-    /// Ends the pass without an effect.
-    pub(crate) fn halt(&mut self) -> Box<Report> {
-        self.stage = Stage::Done;
-        self.pass.finish(Ending::halted())
     }
 }

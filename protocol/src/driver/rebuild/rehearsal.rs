@@ -78,10 +78,7 @@ pub(super) async fn time_the_seal(
     let (port, names) = (run.port, &run.record.names);
     let (ask, preflight) = (admission_ask(names), Some(PreflightAsk::of(names, String::new(), None)));
     let beside = Beside { preflight, stored_rows: true, ..Beside::default() };
-    let members = match port.catalog().first_reads(&ask, &beside).await {
-        Some(found) => found.members,
-        None => port.catalog().members(&ask).await,
-    };
+    let members = port.catalog().first_reads(&ask, &beside).await.members;
     check_replicas(&run.record, &Pair::all(names, &snapshot)?, &members)?;
     Ok(port.now().boot_ms - begun_ms)
 }

@@ -1,6 +1,7 @@
 //! Three members of which some hold the target, and the passes that work on it.
 
 use crate::support::build::{self, TARGET};
+use crate::support::fake_catalog::{FakeCatalog, catalog_port};
 use crate::support::keys::Unjudged;
 use crate::support::ports::Worker;
 use crate::support::repair::Repairer;
@@ -12,7 +13,6 @@ use publication_protocol::admission::Terms;
 use publication_protocol::admission::activity::ActivityAnswer;
 use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::driver::intent::Intent;
-use publication_protocol::driver::ports::Catalog;
 use publication_protocol::driver::publisher::{Ports, Request, reconcile};
 use publication_protocol::driver::upkeep::{self, Upkeep};
 use publication_protocol::driver::verdict::{self, Outcome};
@@ -41,7 +41,7 @@ impl Counted {
     }
 }
 
-impl Catalog for Counted {
+impl FakeCatalog for Counted {
     async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
         let mut answer = self.0.members(ask).await;
         let replicas = ask.health_of.as_ref().map_or(0, |name| self.having(name).len() as u64);
@@ -70,6 +70,8 @@ impl Catalog for Counted {
         self.0.activity().await
     }
 }
+
+catalog_port!(Counted);
 
 pub fn stored(world: &World) -> (Record, Extension) {
     Record::decode_extended(&world.lock().slot.last().expect("a record").row).expect("decodable")
