@@ -91,7 +91,7 @@ async fn operator_version(objects: &Objects, operation: Option<&String>) -> Opti
     let name = receipts::name(&Digest::try_from(operation?.clone()).ok()?);
     let stored =
         Api::<ConfigMap>::namespaced(objects.client.clone(), objects.home()).get(&name).await.ok()?;
-    Some(receipts::receipt_in(&stored)?.operator_version.clone())
+    Some(receipts::document(&stored)?.operator_version.clone())
 }
 
 async fn described(servers: &Servers) -> Vec<Described> {

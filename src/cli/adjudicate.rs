@@ -241,8 +241,8 @@ async fn look(
         let inventory = Some(inventory.digest().to_string());
         return answer(Basis { slot: None, evidence: seen.digest().to_string(), inventory }, None, binding);
     };
-    let (found, extension) = find(cluster, database, target).await?;
-    let report = report::of_extended(cluster.name(), database, target, &found, &extension);
+    let found = find(cluster, database, target).await?;
+    let report = report::of(cluster.name(), database, target, &found);
     let Found::Slot(seen) = found else {
         let shown = screen::table(&report);
         return Err(

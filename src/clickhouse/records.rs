@@ -10,7 +10,7 @@ use futures::future::try_join_all;
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::generation::{Replication, TableFact, TableRow, table_fact};
 use publication_protocol::observation::unread::read_failure;
-use publication_protocol::record::{Extension, Record, Slot};
+use publication_protocol::record::{Record, Slot};
 use publication_protocol::types::finding::Finding;
 use publication_protocol::types::identity::ServerUuid;
 use std::collections::BTreeMap;
@@ -47,15 +47,13 @@ pub(crate) async fn list(connection: &Connection) -> Result<BTreeMap<String, Lis
 pub(crate) async fn read(
     connection: &Connection,
     keys: &[&str],
-    mut each: impl FnMut(Slot, Extension),
+    mut each: impl FnMut(Slot),
 ) -> Result<(), Finding> {
     for keys in keys.chunks(RECORDS_PER_READ) {
         let query = sql::records(connection.control_database(), keys).here();
         for row in anywhere(connection, |endpoint| connection.read_any::<SlotRow>(endpoint, &query)).await? {
-            if let (Ok(version), Ok((record, extension))) =
-                (u64::try_from(row.version), Record::decode_extended(&raw(row)))
-            {
-                each(Slot { record, version }, extension);
+            if let (Ok(version), Ok(record)) = (u64::try_from(row.version), Record::decode(&raw(row))) {
+                each(Slot { record, version });
             }
         }
     }
@@ -63,11 +61,11 @@ pub(crate) async fn read(
 }
 
 /// V-1: the records of placed tables.
-pub(crate) async fn placed(connection: &Connection) -> Result<Vec<(Record, Extension)>, Finding> {
+pub(crate) async fn placed(connection: &Connection) -> Result<Vec<Record>, Finding> {
     let (listed, mut placed) = (list(connection).await?, Vec::new());
-    read(connection, &Vec::from_iter(listed.keys().map(String::as_str)), |slot, extension| {
-        if extension.placement.is_some() || extension.transition.is_some() {
-            placed.push((slot.record, extension));
+    read(connection, &Vec::from_iter(listed.keys().map(String::as_str)), |slot| {
+        if slot.record.extension.placement.is_some() || slot.record.extension.transition.is_some() {
+            placed.push(slot.record);
         }
     })
     .await?;

@@ -3,7 +3,7 @@
 use super::{intent, rebuild};
 use crate::api::{ExtendedPublication, PublicationCluster, PublicationPlan, PublicationPrune, TableRebuild};
 use publication_protocol::driver::rebuild::Success;
-use publication_protocol::record::Payload;
+use publication_protocol::record::{Payload, RawRow, Record};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
 
@@ -21,6 +21,20 @@ const REBUILDS_0_1_6: &str = include_str!("../../tests/fixtures/0.1.6/tablerebui
 const PUBLICATIONS_0_1_7: &str = include_str!("../../tests/fixtures/0.1.7/clusterpublications.jsonl");
 const REBUILDS_0_1_7: &str = include_str!("../../tests/fixtures/0.1.7/tablerebuilds.jsonl");
 
+fn payload(row: &Value) -> Payload {
+    let column = |name: &str| row[name].as_str().unwrap().to_owned();
+    let row = RawRow {
+        target_key: column("target_key"),
+        operation_id: column("operation_id"),
+        fence_token: column("fence_token"),
+        phase: column("phase"),
+        dispatch_epoch: row["dispatch_epoch"].as_u64().unwrap(),
+        payload: column("payload"),
+        payload_sha256: column("payload_sha256"),
+    };
+    Record::decode(&row).unwrap().payload
+}
+
 // proves: A-2
 #[test]
 fn released_objects_keep_their_operation_ids() {
@@ -29,7 +43,7 @@ fn released_objects_keep_their_operation_ids() {
         PUBLICATIONS.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     for line in RECORDS.lines() {
         let row: Value = serde_json::from_str(line).unwrap();
-        let stored: Payload = serde_json::from_str(row["payload"].as_str().unwrap()).unwrap();
+        let stored = payload(&row);
         let object = objects.iter().find(|object| object.metadata.uid.as_ref() == Some(&stored.owner.uid));
         let today = intent(&stored.owner.kube_uid, object.unwrap(), &cluster, stored.root, 0).unwrap();
         assert_eq!(row["operation_id"], today.operation.to_string(), "{}", stored.owner.name);
@@ -163,7 +177,7 @@ fn a_released_rebuild_finds_its_publication() {
 fn a_new_spec_field_makes_another_operation() {
     let cluster: PublicationCluster = serde_json::from_str(CLUSTERS.lines().last().unwrap()).unwrap();
     let row: Value = serde_json::from_str(RECORDS.lines().next().unwrap()).unwrap();
-    let stored: Payload = serde_json::from_str(row["payload"].as_str().unwrap()).unwrap();
+    let stored = payload(&row);
     let operation = |distribute_by: Value| {
         let mut json: Value = serde_json::from_str(PUBLICATIONS.lines().next().unwrap()).unwrap();
         json["spec"]["distributeBy"] = distribute_by;

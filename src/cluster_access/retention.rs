@@ -3,7 +3,7 @@
 use crate::api::{AccessAdditions, ExtendedPublication, PartitionId, RETAIN_SECONDS_MAX, RetainedStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
-use publication_protocol::record::{Extension, Record, Retained, Retention};
+use publication_protocol::record::{Record, Retained, Retention};
 use publication_protocol::types::canonical::Digest;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::Finding;
@@ -44,8 +44,8 @@ pub(super) fn check(object: &ExtendedPublication) -> Vec<Finding> {
 }
 
 /// The record's generations, oldest first. A fifth is left out, because it expires at once.
-pub(crate) fn retained(record: &Record, extension: &Extension) -> Vec<RetainedStatus> {
-    let generations = record.generations(extension);
+pub(crate) fn retained(record: &Record) -> Vec<RetainedStatus> {
+    let generations = record.generations();
     let shown = |kept: &Retained| RetainedStatus {
         operation_id: kept.operation.to_string(),
         table: kept.name.clone(),

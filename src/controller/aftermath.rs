@@ -7,7 +7,6 @@ use crate::kubernetes::events::{self, event};
 use k8s_openapi::api::core::v1::ObjectReference;
 use kube::runtime::events::{EventType, Recorder};
 use publication_protocol::driver::{End, Report};
-use publication_protocol::record::Extension;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::types::finding::{Finding, Severity};
 use publication_protocol::types::rule::Rule;
@@ -34,11 +33,11 @@ pub(super) async fn settle(
     connection: &Connection,
     (recorder, about): (&Recorder, &ObjectReference),
     (database, target): (&str, &str),
-    (report, extension): (&Report, &Extension),
+    report: &Report,
 ) -> Vec<Finding> {
     let retained = report.slot.as_ref().and_then(|slot| {
         // A set keeps old partitions until it ends, also if nobody asked to retain them.
-        let mut all = slot.record.generations(extension).into_iter();
+        let mut all = slot.record.generations().into_iter();
         all.find(|kept| {
             kept.operation == slot.record.operation && kept.until_ms > slot.record.payload.updated_ms
         })

@@ -24,7 +24,7 @@ use std::sync::Arc;
 /// One publication, and what has been read for it.
 pub(super) struct Examiner {
     intent: Intent,
-    wanted: Wanted,
+    in_set: bool,
     mode: PlanMode,
     runner: Runner,
     /// None if the cluster has no control table yet. The tables are judged all the same.
@@ -37,7 +37,8 @@ pub(super) struct Examiner {
 impl Examiner {
     pub(super) fn new(intent: Intent, wanted: Wanted, mode: PlanMode, runner: Runner) -> Self {
         let (facts, notes) = (Facts::default(), Vec::new());
-        Self { intent, wanted, mode, runner, record: None, owner_gone: None, facts, notes }
+        let intent = Intent { terms: wanted.terms, ..intent };
+        Self { intent, in_set: wanted.in_set, mode, runner, record: None, owner_gone: None, facts, notes }
     }
 
     /// Reads the target's Keeper record, and asks whether the owner of a `Prepared` one still exists (C-11).
@@ -55,18 +56,18 @@ impl Examiner {
 
     /// Adds every finding to `seen`. Also returns the results of the checks.
     pub(super) async fn examine(mut self, seen: &mut Seen) -> (Wanted, AuditView) {
-        let skips = self.mode == PlanMode::SkipChecks && self.wanted.terms.checks.apply();
+        let skips = self.mode == PlanMode::SkipChecks && self.intent.terms.checks.apply();
         if skips {
-            self.wanted.terms.checks = CheckTerms::default();
+            self.intent.terms.checks = CheckTerms::default();
         }
         let mut found = self.read_all().await;
         if let (Some(audit), PlanMode::Full) = (&found.examined.audit, self.mode) {
-            self.wanted.terms.checks.measured = Some(checks::measure(&self.runner, audit).await);
+            self.intent.terms.checks.measured = Some(checks::measure(&self.runner, audit).await);
             self.facts.forget_contents();
             found = self.read_all().await;
         }
         let Preview { review, examined, in_set } = found;
-        let terms = &self.wanted.terms.checks;
+        let terms = &self.intent.terms.checks;
         seen.notes.append(&mut self.notes);
         // `checks::notes` words those of the audit.
         let is_new =
@@ -94,12 +95,12 @@ impl Examiner {
         }
         (seen.names, seen.answer) = (Some(examined.names), Some(examined.holders));
         (seen.subject, seen.facts, seen.read) = (examined.subject, self.facts.preflight, self.record);
-        (Wanted { in_set, ..self.wanted }, view)
+        (Wanted { in_set, terms: self.intent.terms }, view)
     }
 
     fn preview(&self) -> Preview {
         let record = (self.record.as_ref(), self.owner_gone);
-        preview((&self.intent, &self.wanted.terms), self.wanted.in_set, record, &self.facts)
+        preview(&self.intent, self.in_set, record, &self.facts)
     }
 
     /// Performs reads until no step of admission needs one.

@@ -6,7 +6,7 @@ pub(crate) mod store;
 use crate::api::GROUP;
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::ResourceExt;
-use publication_protocol::receipt::{Document, ExtendedDocument};
+use publication_protocol::receipt::Document;
 use publication_protocol::types::canonical::{Canonical, Digest};
 use serde_json::{Value, json};
 
@@ -39,12 +39,8 @@ pub fn list_name(cluster: &str) -> String {
     format!("{PREFIX}s-{}", digest.short())
 }
 
-/// The ConfigMap to apply, for a receipt without an extension.
+/// The ConfigMap to apply.
 pub fn config_map(document: &Document) -> Value {
-    config_map_of(&document.clone().into())
-}
-
-pub(crate) fn config_map_of(document: &ExtendedDocument) -> Value {
     let owner = &document.account.owner;
     json!({
         "apiVersion": "v1",
@@ -62,14 +58,9 @@ pub(crate) fn config_map_of(document: &ExtendedDocument) -> Value {
     })
 }
 
-/// The document in a ConfigMap; none = there is none that can be read, or it has an extension.
+/// The receipt in a ConfigMap; none = there is none that can be read.
 pub fn document(found: &ConfigMap) -> Option<Document> {
     Document::parse(found.data.as_ref()?.get(DOCUMENT_KEY)?).ok()
-}
-
-/// The receipt in a ConfigMap; none = there is none that can be read.
-pub(crate) fn receipt_in(found: &ConfigMap) -> Option<ExtendedDocument> {
-    ExtendedDocument::parse(found.data.as_ref()?.get(DOCUMENT_KEY)?).ok()
 }
 
 /// Names in a list. What is no receipt's name is not ours, and is never removed.

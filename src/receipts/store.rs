@@ -7,15 +7,15 @@ use crate::api::{ClusterPublication, ExtendedCluster};
 use crate::environment::now;
 use crate::kubernetes::refused::refusal;
 use crate::kubernetes::writes::MANAGER;
-use crate::receipts::{config_map_of, list, list_name, listed, name, receipt_in, with};
+use crate::receipts::{config_map, document, list, list_name, listed, name, with};
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::api::{DeleteParams, Patch, PatchParams};
 use kube::runtime::reflector::{ObjectRef, Store};
 use kube::{Api, Client, ResourceExt};
 use parking_lot::Mutex;
 use publication_protocol::driver::Report;
-use publication_protocol::receipt::{Scene, of_extended};
-use publication_protocol::record::{Extension, Slot};
+use publication_protocol::receipt::{Scene, of};
+use publication_protocol::record::Slot;
 use publication_protocol::types::finding::Finding;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -64,40 +64,23 @@ impl ReceiptStore {
     }
 
     /// Of a pass that ended something, if its operation holds the slot.
-    pub(crate) async fn keep_of_report(
-        &self,
-        object: &ClusterPublication,
-        report: &Report,
-        extension: &Extension,
-    ) {
+    pub(crate) async fn keep_of_report(&self, object: &ClusterPublication, report: &Report) {
         let own = object.namespace().unwrap_or_default();
         let reference = &object.spec.cluster_ref;
         let (namespace, cluster) = (reference.namespace_or(&own), reference.name.as_str());
         let shown = format!("{namespace}/{cluster}");
         if let Some(scene) = Scene::of_report(report, shown, OPERATOR_VERSION, now().wall_ms) {
-            tried(namespace, (WITHIN, &PAUSES), || self.keep((namespace, cluster), scene.clone(), extension))
-                .await;
+            tried(namespace, (WITHIN, &PAUSES), || self.keep((namespace, cluster), scene.clone())).await;
         }
     }
 
     /// Of a record that a verdict or the upkeep has changed: the publication's object may be gone.
-    pub(crate) async fn keep_of_slot(
-        &self,
-        (namespace, cluster): (&str, &str),
-        slot: &Slot,
-        extension: &Extension,
-    ) {
+    pub(crate) async fn keep_of_slot(&self, (namespace, cluster): (&str, &str), slot: &Slot) {
         let scene = Scene::of_slot(slot, format!("{namespace}/{cluster}"), OPERATOR_VERSION, now().wall_ms);
-        tried(namespace, (WITHIN, &PAUSES), || self.keep((namespace, cluster), scene.clone(), extension))
-            .await;
+        tried(namespace, (WITHIN, &PAUSES), || self.keep((namespace, cluster), scene.clone())).await;
     }
 
-    async fn keep(
-        &self,
-        (namespace, cluster): (&str, &str),
-        scene: Scene<'_>,
-        extension: &Extension,
-    ) -> kube::Result<()> {
+    async fn keep(&self, (namespace, cluster): (&str, &str), scene: Scene<'_>) -> kube::Result<()> {
         let found = self.clusters.get(&ObjectRef::<ExtendedCluster>::new(cluster).within(namespace));
         let Some(found) = found else { return Ok(()) };
         let max = found.spec.history.receipts_max;
@@ -105,7 +88,7 @@ impl ReceiptStore {
         let maps: Api<ConfigMap> = Api::namespaced(self.client.clone(), namespace);
         let list = self.lists.of(namespace, cluster);
         let _one_at_a_time = list.lock().await;
-        let result = put(&maps, (cluster, &inherited_labels(found.as_ref())), max, scene, extension).await;
+        let result = put(&maps, (cluster, &inherited_labels(found.as_ref())), max, scene).await;
         self.note(&found, &result);
         result
     }
@@ -165,19 +148,18 @@ async fn put(
     (cluster, labels): (&str, &BTreeMap<String, String>),
     max: usize,
     scene: Scene<'_>,
-    extension: &Extension,
 ) -> kube::Result<()> {
     let own = name(&scene.slot.record.operation);
     let earlier = maps.get_opt(&own).await?;
-    let earlier = earlier.as_ref().and_then(receipt_in);
-    let receipt = of_extended(scene, extension, earlier.as_ref());
+    let earlier = earlier.as_ref().and_then(document);
+    let receipt = of(scene, earlier.as_ref());
     let params = PatchParams::apply(MANAGER).force();
     let labelled = |mut map: serde_json::Value| {
         labels.iter().for_each(|(key, value)| map["metadata"]["labels"][key] = value.as_str().into());
         Patch::Apply(map)
     };
     if earlier.as_ref() != Some(&receipt) {
-        maps.patch(&own, &params, &labelled(config_map_of(&receipt))).await?;
+        maps.patch(&own, &params, &labelled(config_map(&receipt))).await?;
     }
     let before = maps.get_opt(&list_name(cluster)).await?;
     let listed = listed(before.as_ref());

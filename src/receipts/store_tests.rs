@@ -121,7 +121,6 @@ async fn keep_one(maps: &Maps, slot: &Slot, max: usize) -> kube::Result<()> {
         ("analytics", &BTreeMap::new()),
         max,
         Scene::of_slot(slot, "platform/analytics".into(), "0.1.0", 9),
-        &Extension::default(),
     )
     .await
 }

@@ -15,14 +15,15 @@ use publication_protocol::observation::inventory::{ClusterRow, Inventory, Member
 use publication_protocol::observation::members::{MemberAnswer, MembersAnswer};
 use publication_protocol::observation::queue::{Binding, ExceptionText, QueueRow, Receipt};
 use publication_protocol::record::{
-    Dispatch, Ending, Fence, Owner, Payload, Recent, Record, SCHEMA_VERSION, Slot, VerdictNote, VersionedRow,
+    Dispatch, Ending, Extension, Fence, Owner, Payload, Recent, Record, SCHEMA_VERSION, Slot, VerdictNote,
+    VersionedRow,
 };
 use publication_protocol::types::canonical::Digest;
 use publication_protocol::types::identity::{
     Action, CorrelationToken, FenceToken, Names, Random, RootId, RowExpectation, ServerUuid, TableUuid,
 };
 use publication_protocol::types::phase::Phase;
-use publication_protocol::verdict::Afresh;
+use publication_protocol::verdict::Inspection;
 use std::collections::BTreeMap;
 
 const CANDIDATE: &str = "orders__pub_20261130";
@@ -110,6 +111,7 @@ fn partial() -> Record {
             error: None,
             receipt: None,
         },
+        extension: Extension::default(),
     }
 }
 
@@ -133,8 +135,8 @@ fn answer(at: u32, tables: &[(&str, TableFact)]) -> MemberAnswer {
     }
 }
 
-fn afresh(record: Record, members: Vec<MemberAnswer>, rows: Vec<QueueRow>) -> Afresh {
-    Afresh {
+fn afresh(record: Record, members: Vec<MemberAnswer>, rows: Vec<QueueRow>) -> Inspection {
+    Inspection {
         slot: Slot { record, version: 17 },
         rows: Some(rows),
         members: MembersAnswer { members, failures: vec![] },
@@ -144,11 +146,11 @@ fn afresh(record: Record, members: Vec<MemberAnswer>, rows: Vec<QueueRow>) -> Af
     }
 }
 
-fn report_of(seen: Afresh) -> Report {
+fn report_of(seen: Inspection) -> Report {
     report::of("platform/analytics".into(), "shop", "orders", &Found::Slot(Box::new(seen)))
 }
 
-fn screen_of(seen: Afresh) -> String {
+fn screen_of(seen: Inspection) -> String {
     screen::table(&report_of(seen))
 }
 
@@ -160,7 +162,7 @@ fn new() -> TableFact {
     table(generation(2, b"engine"))
 }
 
-fn partial_terminal() -> Afresh {
+fn partial_terminal() -> Inspection {
     let members = vec![
         answer(1, &[("orders", new()), (CANDIDATE, old())]),
         answer(2, &[("orders", old()), (CANDIDATE, new())]),

@@ -3,6 +3,7 @@
 
 use publication_operator::api::ClusterPublication;
 use publication_operator::planner::assemble::Seen;
+use publication_protocol::admission::Terms;
 use publication_protocol::admission::preflight::{PreflightAnswer, Subject};
 use publication_protocol::authority::control_table::FacadeSeen;
 use publication_protocol::authority::read::AuthorityRead;
@@ -13,7 +14,9 @@ use publication_protocol::observation::generation::{GenerationIdentity, TableFac
 use publication_protocol::observation::inventory::{ClusterRow, Inventory, Member};
 use publication_protocol::observation::members::{Health, MemberAnswer, MembersAnswer};
 use publication_protocol::observation::queue::{Binding, Receipt};
-use publication_protocol::record::{Dispatch, Owner, Payload, Record, SCHEMA_VERSION, VersionedRow};
+use publication_protocol::record::{
+    Dispatch, Extension, Owner, Payload, Record, SCHEMA_VERSION, VersionedRow,
+};
 use publication_protocol::types::canonical::{Canonical, Digest};
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::Finding;
@@ -126,6 +129,7 @@ pub fn intent() -> Intent {
         owner,
         declared_internal_replication: false,
         accepted: publication_protocol::admission::preflight::Accepted::default(),
+        terms: Terms::default(),
         deadlines: Deadlines { statement_timeout_ms: 180_000 },
         deleted: false,
         deadline_passed: false,
@@ -238,6 +242,7 @@ fn record(phase: Phase, candidate: &str, own: bool) -> Record {
             error: None,
             receipt: None,
         },
+        extension: Extension::default(),
     }
 }
 

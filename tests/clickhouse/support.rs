@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, dead_code)]
 
 use publication_operator::clickhouse::{Connection, ConnectionSpec, Endpoint, Timeouts, TlsMaterial};
+use publication_protocol::admission::Terms;
 use publication_protocol::driver::intent::Intent;
 use publication_protocol::record::{Owner, RawRow};
 use publication_protocol::types::canonical::Digest;
@@ -279,6 +280,7 @@ pub fn intent(names: Names, root: RootId, statement_timeout_ms: u64) -> Intent {
         },
         declared_internal_replication: false,
         accepted: publication_protocol::admission::preflight::Accepted::default(),
+        terms: Terms::default(),
         deadlines: Deadlines { statement_timeout_ms },
         deleted: false,
         deadline_passed: false,

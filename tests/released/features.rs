@@ -4,15 +4,15 @@ use super::records::raw;
 use super::{BACKFILLS, FEATURES, IMPORTS, LEDGERS, REBUILDS, TAILS, UNIONS, stored_by, text};
 use publication_operator::receipts::DOCUMENT_KEY;
 use publication_protocol::authority::control_table::FacadeBinding;
-use publication_protocol::receipt::{ExtendedDocument, account, verify_extended};
-use publication_protocol::record::{Extension, Record};
+use publication_protocol::receipt::{Document, verify};
+use publication_protocol::record::Record;
 use std::collections::BTreeSet;
 
 /// Each with its version.
-fn records(release: &str) -> Vec<(Record, Extension, u64)> {
+fn records(release: &str) -> Vec<(Record, u64)> {
     let open = |row: &serde_json::Value| {
-        let (record, extension) = Record::decode_extended(&raw(row)).unwrap_or_else(|e| panic!("{e}: {row}"));
-        (record, extension, row["_version"].as_u64().unwrap())
+        let record = Record::decode(&raw(row)).unwrap_or_else(|e| panic!("{e}: {row}"));
+        (record, row["_version"].as_u64().unwrap())
     };
     stored_by(release, "records").iter().map(open).collect()
 }
@@ -20,10 +20,10 @@ fn records(release: &str) -> Vec<(Record, Extension, u64)> {
 /// Writes each record back, and returns the fields of their extensions.
 fn written_back(release: &str) -> BTreeSet<String> {
     let mut fields = BTreeSet::new();
-    for (row, (record, extension, _)) in stored_by(release, "records").iter().zip(records(release)) {
-        assert_eq!(record.encode_extended(&extension), raw(row));
-        assert_eq!(record.payload.receipt, Some(account(&record).digest_with(&extension)), "{row}");
-        fields.extend(serde_json::to_value(extension).unwrap().as_object().unwrap().keys().cloned());
+    for (row, (record, _)) in stored_by(release, "records").iter().zip(records(release)) {
+        assert_eq!(record.encode(), raw(row));
+        assert_eq!(record.payload.receipt, Some(record.account_digest()), "{row}");
+        fields.extend(serde_json::to_value(record.extension).unwrap().as_object().unwrap().keys().cloned());
     }
     fields
 }
@@ -45,8 +45,8 @@ fn a_record_of_any_feature_opens_and_is_written_back_unchanged() {
 #[test]
 fn the_binding_row_binds_its_servers_and_needs_no_upgrade() {
     let row = raw(&stored_by(FEATURES, "bindings")[0]);
-    let (last, extension, _) = records(FEATURES).pop().unwrap();
-    assert_eq!(FacadeBinding::of(&extension.whole(&last.payload.inventory)).matches(&row), Ok(()));
+    let (last, _) = records(FEATURES).pop().unwrap();
+    assert_eq!(FacadeBinding::of(&last.cluster()).matches(&row), Ok(()));
     assert!(FacadeBinding::is_current_format(&row));
 }
 
@@ -55,10 +55,10 @@ fn verified(release: &str) -> BTreeSet<u32> {
     let (records, mut schemas) = (records(release), BTreeSet::new());
     for map in stored_by(release, "configmaps").iter().filter(|map| map["data"][DOCUMENT_KEY].is_string()) {
         let stored = text(&map["data"][DOCUMENT_KEY]);
-        let receipt = ExtendedDocument::parse(stored).unwrap();
-        assert_eq!((receipt.to_json().as_str(), verify_extended(&receipt)), (stored, vec![]));
+        let receipt = Document::parse(stored).unwrap();
+        assert_eq!((receipt.to_json().as_str(), verify(&receipt)), (stored, vec![]));
         let of = (receipt.account.operation, receipt.record_version);
-        let (record, ..) = records.iter().find(|it| (it.0.operation, it.2) == of).unwrap();
+        let (record, ..) = records.iter().find(|it| (it.0.operation, it.1) == of).unwrap();
         assert_eq!(record.payload.receipt, Some(receipt.account_digest));
         schemas.insert(receipt.schema);
     }

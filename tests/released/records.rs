@@ -3,7 +3,6 @@
 use super::{fixture, stored, text};
 use publication_operator::clickhouse::probe::Facade;
 use publication_protocol::authority::control_table::FacadeBinding;
-use publication_protocol::receipt::account;
 use publication_protocol::record::{RawRow, Record, Slot};
 use publication_protocol::types::phase::Phase;
 use serde_json::Value;
@@ -39,7 +38,7 @@ fn a_record_in_any_phase_opens_and_is_written_back_unchanged() {
     for row in stored("records") {
         let record = slot(&row).record;
         assert_eq!(record.encode(), raw(&row));
-        assert_eq!(record.payload.receipt, Some(account(&record).digest()), "{row}");
+        assert_eq!(record.payload.receipt, Some(record.account_digest()), "{row}");
         phases.insert(record.phase);
     }
     assert_eq!(phases.len(), 11, "{phases:?}");

@@ -3,6 +3,7 @@
 use super::records::slots;
 use super::servers::{Servers, Tables};
 use super::{stored, text};
+use publication_protocol::admission::Terms;
 use publication_protocol::admission::preflight::Accepted;
 use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::publisher::{Ports, drive};
@@ -25,6 +26,7 @@ fn intent(slot: &Slot) -> Intent {
         owner: stored.owner,
         declared_internal_replication: false,
         accepted: Accepted::default(),
+        terms: Terms::default(),
         deadlines: Deadlines { statement_timeout_ms: 10_000 },
         deleted: false,
         deadline_passed: false,

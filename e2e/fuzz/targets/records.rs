@@ -10,8 +10,8 @@ use publication_protocol::record::rebuild::Rebuild;
 
 libfuzzer_sys::fuzz_target!(|text: &str| {
     let row = texts::record_row(text);
-    if let Ok((record, extension)) = Record::decode_extended(&row) {
-        assert_eq!(record.encode_extended(&extension), row, "what is accepted is canonical");
+    if let Ok(record) = Record::decode(&row) {
+        assert_eq!(record.encode(), row, "what is accepted is canonical");
         std::hint::black_box(record.last_dispatch().map(|dispatch| record.statement(dispatch)));
     }
     if let Ok(rebuild) = Rebuild::decode(&row) {

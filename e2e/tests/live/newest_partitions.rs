@@ -12,6 +12,7 @@ use publication_operator::clickhouse::{Authority, DistributedDdl, MemberCatalog,
 use publication_protocol::admission::Terms;
 use publication_protocol::authority::Mutation;
 use publication_protocol::authority::control_table::FacadeBinding;
+use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::ports::ControlTable;
 use publication_protocol::driver::publisher::{Ports, Request, reconcile};
 use publication_protocol::driver::{ObjectState, Tracker};
@@ -65,7 +66,11 @@ async fn a_partition_that_the_source_lacks_is_emptied_and_kept() {
     terms.partitions.may_be_empty = vec!["3".into()];
     terms.retention = Retention::asked(Some(3_600), None);
     let intent = intent(Names::of_either(CLUSTER, "shop", "orders", "orders__part_1").unwrap(), root, 30_000);
-    let request = Request { object: &ObjectState::default(), intent, terms, inputs_digest: String::new() };
+    let request = Request {
+        object: &ObjectState::default(),
+        intent: Intent { terms, ..intent },
+        inputs_digest: String::new(),
+    };
     let conclusion = reconcile(request, &mut Tracker::default(), &ports, || None, |_| {}).await;
 
     let rows = async |table: &str| {

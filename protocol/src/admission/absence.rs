@@ -13,7 +13,7 @@ use crate::observation::generation::GenerationIdentity;
 use crate::observation::inventory::Member;
 use crate::observation::members::{MemberAnswer, MembersAnswer};
 use crate::observation::others::Others;
-use crate::record::{FullRecord, MemberTables, Retained};
+use crate::record::{MemberTables, Record, Retained};
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::identity::ServerUuid;
 use std::collections::BTreeSet;
@@ -55,7 +55,7 @@ impl Absence {
     /// # Errors
     /// Why the rollback needs them.
     pub(crate) fn of(
-        record: &FullRecord,
+        record: &Record,
         kept: &Retained,
         terms: &Terms,
         read: &AuthorityRead,
@@ -166,14 +166,14 @@ impl Absence {
     ///
     /// An absent replica is expected to have the tables of another in its shard, under the UUIDs that the record has for it.
     /// That includes an ALTER which it has yet to replicate.
-    pub(crate) fn bind(&self, mut admitted: Admitted, last: &FullRecord) -> Option<Admitted> {
+    pub(crate) fn bind(&self, mut admitted: Admitted, last: &Record) -> Option<Admitted> {
         let (cluster, generations) = (&last.payload.inventory, last.generations());
         if self.members.holders(cluster) != admitted.inventory {
             return None;
         }
         let recorded = |member: &Member| -> Vec<Option<GenerationIdentity>> {
             let at = cluster.members.iter().position(|its| its == member);
-            let own = last.extension.tables_of(&last.payload, &member.server_uuid);
+            let own = last.tables_of(&member.server_uuid);
             let retained = generations.iter().map(|kept| kept.identities.get(at?)?.clone());
             [own.predecessor, Some(own.desired)].into_iter().chain(retained).collect()
         };
@@ -198,7 +198,7 @@ impl Absence {
             })
         };
         admitted.by_member = cluster.members.iter().map(tables).collect::<Option<_>>()?;
-        admitted.bound.inventory = cluster.clone();
+        admitted.inventory = cluster.clone();
         Some(admitted)
     }
 }

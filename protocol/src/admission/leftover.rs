@@ -5,7 +5,7 @@ use super::refused_macro;
 use crate::observation::generation::{GenerationIdentity, TableFact};
 use crate::observation::inventory::Inventory;
 use crate::observation::members::MembersAnswer;
-use crate::record::{Ending, FullSlot, Recent, Retained};
+use crate::record::{Ending, Recent, Retained, Slot};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::{CANDIDATE_INFIX, Names, PARTITION_INFIX, REPAIR_INFIX};
@@ -147,7 +147,7 @@ impl Leftover {
     pub(crate) fn check_unrecorded(
         &self,
         identities: &[Option<GenerationIdentity>],
-        FullSlot { record, version }: &FullSlot,
+        Slot { record, version }: &Slot,
         kube_uid: &str,
     ) -> Result<(), Finding> {
         let name = &self.names.candidate;
@@ -191,7 +191,7 @@ impl Leftover {
         &self,
         identities: &[Option<GenerationIdentity>],
         are_new: &[bool],
-        FullSlot { record, version }: &FullSlot,
+        Slot { record, version }: &Slot,
     ) -> Result<(), Finding> {
         let mut on_older = identities.iter().zip(are_new).filter(|(_, is_new)| !**is_new).peekable();
         if on_older.peek().is_none() || on_older.any(|(table, _)| table.is_some()) {

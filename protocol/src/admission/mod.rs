@@ -39,32 +39,24 @@ use crate::types::rule::Rule;
 use convergence::{allows_empty_shards, empty_shards};
 use layout::{Layout, Side};
 use std::collections::BTreeSet;
-use std::ops::Deref;
 
 pub use crate::observation::unread::{read_failure, read_failures};
 pub use convergence::unhealthy;
 pub(crate) use convergence::{failing_queue, is_behind};
 pub use terms::Terms;
 
-/// What PREPARED binds.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct Bound {
-    /// The members.
-    pub inventory: Inventory,
-    /// What the target is now; none = absent.
-    pub predecessor: Option<GenerationIdentity>,
-    /// What the candidate is.
-    pub desired: GenerationIdentity,
-    /// Rows of the candidate.
-    pub row_count: u64,
-}
-
 /// What PREPARED binds, member by member (P-3).
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct Admitted {
-    /// The members, the rows, and the tables of the first member.
-    pub bound: Bound,
+    /// The members.
+    pub inventory: Inventory,
+    /// What the target is now on the first member; none = absent.
+    pub predecessor: Option<GenerationIdentity>,
+    /// What the candidate is there.
+    pub desired: GenerationIdentity,
+    /// Rows of the candidate.
+    pub row_count: u64,
     /// Each member's tables, in the order of the inventory.
     pub by_member: Vec<MemberTables>,
     /// V-4: the members that do not hold a placed target. The driver adds them.
@@ -85,39 +77,38 @@ pub struct Admitted {
     pub(crate) loads: Option<Vec<crate::record::Load>>,
 }
 
-impl Deref for Admitted {
-    type Target = Bound;
-
-    fn deref(&self) -> &Bound {
-        &self.bound
-    }
-}
-
 impl Admitted {
+    /// With nothing but the tables and the rows. None if there is no member.
+    pub fn of(inventory: Inventory, by_member: Vec<MemberTables>, row_count: u64) -> Option<Self> {
+        let MemberTables { predecessor, desired } = by_member.first()?.clone();
+        Some(Self {
+            inventory,
+            predecessor,
+            desired,
+            row_count,
+            by_member,
+            others: crate::observation::others::Others::default(),
+            empty_shards: Vec::new(),
+            database: None,
+            retention: crate::record::Retention::default(),
+            checked: None,
+            assessed: None,
+            partial: None,
+            loads: None,
+        })
+    }
+
     /// P-1: the replica groups of the candidate.
     pub fn groups(&self) -> Vec<Vec<&Member>> {
         self.inventory.groups(self.by_member.iter().map(|tables| &tables.desired))
     }
 }
 
-/// [`admit_with`] the default terms. The result has the tables of the first member only.
-///
-/// # Errors
-/// The findings.
-pub fn admit(
-    names: &Names,
-    rows: RowExpectation,
-    declared_internal_replication: bool,
-    answer: &MembersAnswer,
-) -> Result<Bound, Vec<Finding>> {
-    admit_with(names, rows, declared_internal_replication, &Terms::default(), answer).map(|all| all.bound)
-}
-
 /// Judges the facts of one admission. All findings are given, worst first; `Ok` only when there is none.
 ///
 /// # Errors
 /// The findings.
-pub fn admit_with(
+pub fn admit(
     names: &Names,
     rows: RowExpectation,
     declared_internal_replication: bool,
@@ -150,26 +141,14 @@ pub fn admit_with(
         desired: (*desired).clone(),
     };
     let by_member: Vec<MemberTables> = candidate.identities.iter().enumerate().map(tables).collect();
-    let MemberTables { predecessor, desired } = by_member.first().cloned().ok_or(findings)?;
+    let admitted = Admitted::of(inventory.clone(), by_member, row_count).ok_or(findings)?;
     // T-2 asks the same of each partition.
     let empty_shards = if allows_empty_shards(rows, terms) || terms.partitions.apply() {
         Vec::new()
     } else {
         empty_shards(&groups, answer)
     };
-    let bound = Bound { inventory: inventory.clone(), predecessor, desired, row_count };
-    Ok(Admitted {
-        bound,
-        by_member,
-        others: crate::observation::others::Others::default(),
-        empty_shards,
-        database: None,
-        checked: None,
-        assessed: None,
-        partial: None,
-        loads: None,
-        retention: terms.retention.clone(),
-    })
+    Ok(Admitted { empty_shards, retention: terms.retention.clone(), ..admitted })
 }
 
 /// B-1, B-2: the inventory that all members agree on, from a complete answer only.

@@ -5,10 +5,10 @@
 use super::Terms;
 use super::checks::{CheckTerms, ContentAnswer, ContentAsk, recheck};
 use super::revalidation::Revalidation;
-use crate::admission::revalidation::still_admissible;
+use crate::admission::revalidation::revalidate;
 use crate::observation::generation::TableFact;
 use crate::observation::members::{MemberAnswer, MembersAnswer, MembersAsk, Scope};
-use crate::record::FullRecord;
+use crate::record::Record;
 use crate::types::code::ErrorCode;
 use crate::types::identity::{Names, ServerUuid};
 use crate::types::rule::Rule;
@@ -76,21 +76,17 @@ impl Place {
 
 /// Convergence and `rows`. What admission accepted about the old table is not asked again, so the record alone is enough.
 pub(crate) fn judge(
-    record: &FullRecord,
+    record: &Record,
     declared_internal_replication: bool,
     terms: &Terms,
     collected: &MembersAnswer,
 ) -> Revalidation {
     let terms = Terms { unreplicated_targets: true, ..terms.clone() };
-    still_admissible(record, declared_internal_replication, &terms, collected)
+    revalidate(record, declared_internal_replication, &terms, collected)
 }
 
 /// Whether the new table still has the content that was checked and approved. The checks do not run again.
-pub(crate) fn judge_content(
-    record: &FullRecord,
-    checks: &CheckTerms,
-    answer: &ContentAnswer,
-) -> Revalidation {
+pub(crate) fn judge_content(record: &Record, checks: &CheckTerms, answer: &ContentAnswer) -> Revalidation {
     // the results are bound to the replicas that the checks saw.
     let seen = record.without_absent();
     let record = seen.as_ref().unwrap_or(record);

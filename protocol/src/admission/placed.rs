@@ -5,7 +5,7 @@ use crate::observation::generation::TableFact;
 use crate::observation::inventory::{Inventory, Member};
 use crate::observation::members::MembersAnswer;
 use crate::observation::others::Others;
-use crate::record::{FullSlot, Placement};
+use crate::record::{Placement, Slot};
 use crate::types::canonical::Digest;
 use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
@@ -35,7 +35,7 @@ pub struct Located {
 
 /// The placement that an admission goes by. A table that is back on every replica stores none, but the generation that a rollback
 /// `restores` may be from a time when it had fewer holders.
-pub(crate) fn in_force(slot: Option<&FullSlot>, restores: Option<Digest>) -> Option<Placement> {
+pub(crate) fn in_force(slot: Option<&Slot>, restores: Option<Digest>) -> Option<Placement> {
     let record = &slot?.record;
     if let Some(stored) = &record.extension.placement {
         return Some((**stored).clone());

@@ -4,7 +4,7 @@ use crate::observation::database::is_replicated;
 use crate::observation::generation::{GenerationIdentity, TableFact};
 use crate::observation::inventory::Inventory;
 use crate::observation::members::MembersAnswer;
-use crate::record::{Extension, Record, Retained, Retention};
+use crate::record::{Record, Retained, Retention};
 use crate::sql::quoting::identifier;
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
@@ -175,8 +175,8 @@ pub(crate) fn is_below(table: &GenerationIdentity, kept: &Retained) -> bool {
 }
 
 /// A table with a retired name of this target that its record does not list. Nothing will ever drop it.
-pub fn forgotten(record: &Record, extension: &Extension, table: &str) -> Option<Finding> {
-    let is_listed = record.generations(extension).iter().any(|kept| kept.name == table);
+pub fn forgotten(record: &Record, table: &str) -> Option<Finding> {
+    let is_listed = record.generations().iter().any(|kept| kept.name == table);
     let is_in_use = !record.phase.is_final()
         && (record.is_partial() || record.all_names().iter().any(|name| name == table));
     (!is_in_use && !is_listed).then(|| {

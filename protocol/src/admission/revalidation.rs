@@ -1,10 +1,10 @@
 //! D-1: right before the dispatch, the members are read again and judged against what PREPARED bound.
 
 use crate::admission::layout::whole;
-use crate::admission::{Admitted, Terms, admit_with};
+use crate::admission::{Admitted, Terms, admit};
 use crate::observation::members::MembersAnswer;
 use crate::observation::unread::read_failures;
-use crate::record::{Extension, FullRecord, MemberTables, Record};
+use crate::record::{MemberTables, Record};
 use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -33,28 +33,9 @@ impl Revalidation {
     }
 }
 
-/// [`revalidate_with`] no extension and the default terms.
+/// Admits the tables again, and compares them with those that the record binds (D-1).
 pub fn revalidate(
     record: &Record,
-    declared_internal_replication: bool,
-    answer: &MembersAnswer,
-) -> Revalidation {
-    revalidate_with(record, &Extension::default(), declared_internal_replication, &Terms::default(), answer)
-}
-
-/// D-1.
-pub fn revalidate_with(
-    record: &Record,
-    extension: &Extension,
-    declared_internal_replication: bool,
-    terms: &Terms,
-    answer: &MembersAnswer,
-) -> Revalidation {
-    still_admissible(&FullRecord::of(record, extension), declared_internal_replication, terms, answer)
-}
-
-pub(crate) fn still_admissible(
-    record: &FullRecord,
     declared_internal_replication: bool,
     terms: &Terms,
     answer: &MembersAnswer,
@@ -67,7 +48,7 @@ pub(crate) fn still_admissible(
     let differs = |now: &Admitted, differs: fn(&MemberTables, &MemberTables) -> bool| {
         now.by_member.iter().zip(&recorded).any(|(now, then)| differs(now, then))
     };
-    match admit_with(&p.names, p.rows, declared_internal_replication, terms, answer) {
+    match admit(&p.names, p.rows, declared_internal_replication, terms, answer) {
         // C-10: a member that did not answer is waited for, with or without a failure to show for it.
         Err(findings) => match findings.into_iter().next() {
             Some(finding) if finding.is_about(Rule::B2) => Revalidation::Unreadable(finding),

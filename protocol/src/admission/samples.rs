@@ -5,11 +5,11 @@ use crate::observation::generation::{GenerationIdentity, TableFact};
 use crate::observation::inventory::{ClusterRow, Inventory, Member};
 use crate::observation::members::{Health, MemberAnswer, MembersAnswer};
 use crate::observation::queue::{Binding, Receipt};
-use crate::record::{Dispatch, Extension, FullRecord, Payload, Record, Retained};
+use crate::record::{Dispatch, Payload, Record, Retained};
 use crate::sql::parse::TableName;
 use crate::types::canonical::Digest;
 use crate::types::identity::{
-    Action, CorrelationToken, FenceToken, Names, Random, RowExpectation, ServerUuid, TableUuid,
+    Action, CorrelationToken, Names, Random, RowExpectation, ServerUuid, TableUuid,
 };
 use crate::types::phase::Phase;
 
@@ -104,8 +104,8 @@ pub(crate) fn healthy(replicas: u64) -> Health {
 }
 
 /// The record that follows the admission of [`admissible`].
-pub(crate) fn prepared(members: u32) -> FullRecord {
-    let (_, text) = include_str!("../../tests/corpus/record/1-PREPARED").split_once('\n').expect("two lines");
+pub(crate) fn prepared(members: u32) -> Record {
+    let sample = Record::sample();
     let payload = Payload {
         names: names(),
         rows: ANY_ROWS,
@@ -114,11 +114,9 @@ pub(crate) fn prepared(members: u32) -> FullRecord {
         inventory: inventory(members),
         predecessor: Some(generation(OLD)),
         desired: generation(NEW),
-        ..serde_json::from_str(text).expect("a payload")
+        ..sample.payload
     };
-    let fence = FenceToken::draw(&Random([5; 32]));
-    let base = Record { operation: digest(0), fence, phase: Phase::Prepared, epoch: 0, payload };
-    FullRecord { base, extension: Extension::default() }
+    Record { operation: digest(0), payload, ..sample }
 }
 
 /// Adds the dispatch of the next epoch.

@@ -1,8 +1,8 @@
-//! What a publication and its cluster ask for beyond the fields of release 0.1.0.
+//! The part of an intent that admission judges by: what the author and the platform demand or allow.
 
 use super::checks::CheckTerms;
 
-/// The default asks for nothing more than that release did.
+/// The default is the plain swap of a whole table, without checks or retention.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct Terms {

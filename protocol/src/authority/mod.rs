@@ -7,7 +7,7 @@ pub mod local;
 pub mod read;
 pub mod refusal;
 
-use crate::record::{FullRecord, FullSlot, RawRow, VersionedRow};
+use crate::record::{RawRow, Record, Slot, VersionedRow};
 use crate::sql::parse::Statement;
 use crate::types::canonical::Digest;
 use crate::types::identity::{Action, CorrelationToken, ServerUuid};
@@ -136,7 +136,7 @@ impl Expected {
 /// A record that was written and read back, with the statements that this permits.
 #[derive(Debug)]
 pub(crate) struct Verified {
-    pub(crate) slot: FullSlot,
+    pub(crate) slot: Slot,
     pub(crate) permit: Option<DispatchPermit>,
     pub(crate) local: Vec<local::LocalPermit>,
 }
@@ -144,13 +144,13 @@ pub(crate) struct Verified {
 /// The next version of a Keeper record.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Write {
-    pub(crate) record: FullRecord,
+    pub(crate) record: Record,
     /// The statements for single servers that a verified write permits. The record must hold every name that they use.
     pub(crate) orders: Vec<local::LocalOrder>,
 }
 
-impl From<FullRecord> for Write {
-    fn from(record: FullRecord) -> Self {
+impl From<Record> for Write {
+    fn from(record: Record) -> Self {
         Self { record, orders: Vec::new() }
     }
 }
@@ -158,7 +158,7 @@ impl From<FullRecord> for Write {
 /// A CAS under way: what was asked, to be judged by its answer and the exact read.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct PendingCas {
-    record: FullRecord,
+    record: Record,
     expected: Expected,
     dispatch: Option<(Action, CorrelationToken, Box<Statement>)>,
     local: Vec<local::LocalOrder>,
@@ -169,7 +169,7 @@ impl PendingCas {
     /// The INSERT of a first record (C-2), or the versioned update `from` a record (C-3). `statement` is what the permit will
     /// allow. Only a dispatching edge of the transition table has one.
     pub(crate) fn new(
-        from: Option<&FullSlot>,
+        from: Option<&Slot>,
         write: impl Into<Write>,
         statement: Option<Statement>,
         server: ServerUuid,
@@ -178,7 +178,7 @@ impl PendingCas {
         let Write { record, orders: local } = write.into();
         let record = record.sealed();
         let written = record.encode();
-        let update = |from: &FullSlot| {
+        let update = |from: &Slot| {
             let expected = Predicate {
                 version: from.version,
                 operation_id: from.record.operation.to_string(),
@@ -216,7 +216,7 @@ impl PendingCas {
             lifts_drop_limit: lifts_drop_limit && action == Action::Drop,
         });
         let local = self.local.into_iter().map(|order| local::LocalPermit { order, begun: self.begun });
-        let slot = FullSlot { record: self.record, version: self.expected.version };
+        let slot = Slot { record: self.record, version: self.expected.version };
         Ok(Verified { slot, permit, local: local.collect() })
     }
 

@@ -41,14 +41,14 @@ fn the_size_limit_is_lifted_only_for_the_drop_of_a_partition_source_or_a_retaine
     let mut of_expiry = Extension::default();
     of_expiry.retention.moves = Some(Move { generation: digest(1), to: Destination::Dropped });
     for (extension, lifts) in [(Extension::default(), false), (of_partitions, true), (of_expiry, true)] {
-        let mut record = FullRecord { extension, ..prepared(2) };
-        samples::dispatch(&mut record.base, Phase::Dispatching, Action::Publish);
+        let mut record = Record { extension, ..prepared(2) };
+        samples::dispatch(&mut record, Phase::Dispatching, Action::Publish);
         for (phase, action, expected) in
             [(Phase::RetireDispatching, Action::Retire, false), (Phase::DropDispatching, Action::Drop, lifts)]
         {
-            samples::account(&mut record.base, 0);
-            samples::dispatch(&mut record.base, phase, action);
-            let statement = record.last_dispatch().map(|last| record.base.statement(last));
+            samples::account(&mut record, 0);
+            samples::dispatch(&mut record, phase, action);
+            let statement = record.last_dispatch().map(|last| record.statement(last));
             let permit = verified(record.clone(), statement).permit.unwrap();
             assert_eq!(permit.lifts_drop_limit(), expected, "{action:?} with {:?}", record.extension);
         }

@@ -1,7 +1,7 @@
 //! compares a published target with its record. Nothing is changed.
 
 use crate::observation::generation::{GenerationIdentity, TableFact};
-use crate::record::{Ending, Extension, Record};
+use crate::record::{Ending, Record};
 use crate::types::canonical::Digest;
 use crate::types::identity::ServerUuid;
 use std::collections::BTreeMap;
@@ -40,7 +40,7 @@ pub enum Difference {
 
 impl Published {
     /// None while an operation holds the record, and if nothing was ever published.
-    pub fn of(record: &Record, extension: &Extension) -> Option<Self> {
+    pub fn of(record: &Record) -> Option<Self> {
         let payload = &record.payload;
         if !record.phase.is_final() {
             return None;
@@ -48,7 +48,7 @@ impl Published {
         let history = record.recent_with_self(0);
         let digest = history.iter().rev().find(|recent| recent.ending == Ending::Completed)?.desired;
         // The operation bound the live table on one side or the other, unless that had changed before.
-        let bound = extension.tables(payload).into_iter().map(|tables| {
+        let bound = record.tables().into_iter().map(|tables| {
             if payload.desired.digest() == digest {
                 Some(tables.desired)
             } else {
@@ -60,8 +60,8 @@ impl Published {
         let members = payload.inventory.members.iter().map(|member| member.server_uuid.clone());
         let tables = members.zip(bound).filter_map(|(server, table)| Some((server, table?))).collect();
         let names = &payload.names;
-        let cluster = extension.whole(&payload.inventory);
-        let holders = extension.placement.as_ref().map(|placement| {
+        let cluster = record.cluster();
+        let holders = record.extension.placement.as_ref().map(|placement| {
             placement.holders_in(&cluster).into_iter().map(|member| member.server_uuid.clone()).collect()
         });
         Some(Self { database: names.database.clone(), target: names.target.clone(), digest, tables, holders })

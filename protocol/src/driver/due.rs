@@ -1,7 +1,7 @@
 //! what the operator has to do for a target although no publication asks for it, and when.
 
 use crate::admission::preflight::RetainedSizes;
-use crate::record::{Destination, Extension, FullRecord, Record, Retained};
+use crate::record::{Destination, Record, Retained};
 use crate::types::limits::{RETAINED_MAX, SET_STANDSTILL_MS, STAGED_GRACE_MS};
 
 /// What the operator knows of a target beside its record.
@@ -32,8 +32,7 @@ impl Upkeep {
     }
 
     /// When the next thing is due, by the wall clock. None if there is nothing to do.
-    pub fn due_ms(&self, record: &Record, extension: &Extension) -> Option<u64> {
-        let record = &FullRecord::of(record, extension);
+    pub fn due_ms(&self, record: &Record) -> Option<u64> {
         if record.is_held_by_set() {
             return Some(record.payload.updated_ms.saturating_add(SET_STANDSTILL_MS));
         }
@@ -44,7 +43,7 @@ impl Upkeep {
     }
 
     /// whether this is a publication that goes on without its object.
-    pub(crate) fn carries_on(&self, record: &FullRecord) -> bool {
+    pub(crate) fn carries_on(&self, record: &Record) -> bool {
         let is_open = record.phase.keeps_evidence() && record.epoch > 0 && !record.is_move();
         is_open
             && (self.automatic_repair
@@ -52,7 +51,7 @@ impl Upkeep {
                 || record.extension.rebuild.is_some())
     }
 
-    pub(crate) fn next_task(&self, record: &FullRecord, except: &[Task]) -> Option<(u64, Task)> {
+    pub(crate) fn next_task(&self, record: &Record, except: &[Task]) -> Option<(u64, Task)> {
         if record.is_move() && !record.phase.is_final() && record.extension.transition.is_none() {
             return Some((0, Task::Resume));
         }

@@ -1,11 +1,11 @@
 //! What is asked for, and the records that follow from it.
 
-use crate::admission::Admitted;
 use crate::admission::preflight::Accepted;
+use crate::admission::{Admitted, Terms};
 use crate::authority::Now;
 use crate::observation::generation::GenerationIdentity;
 use crate::observation::inventory::Inventory;
-use crate::record::{Ending, Extension, FullRecord, FullSlot, MemberTables, Owner, Payload, Recent, Record};
+use crate::record::{Ending, Extension, MemberTables, Owner, Payload, Recent, Record, Slot};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -34,6 +34,8 @@ pub struct Intent {
     pub declared_internal_replication: bool,
     /// What the platform accepts (B-4, B-9).
     pub accepted: Accepted,
+    /// What else the author and the platform demand or allow.
+    pub terms: Terms,
     /// Limits how long statements are waited for (M).
     pub deadlines: Deadlines,
     /// The object is being deleted.
@@ -68,12 +70,12 @@ impl Intent {
     /// A finding of B-7 or C-9, or `INTERNAL_INVARIANT`.
     pub(crate) fn prepare(
         &self,
-        over: Option<&FullSlot>,
+        over: Option<&Slot>,
         admitted: Admitted,
         format: u32,
         now: Now,
         random: &Random,
-    ) -> Result<FullRecord, Finding> {
+    ) -> Result<Record, Finding> {
         if let Some(slot) = over
             && edge(Actor::Taker, slot.record.phase, Phase::Prepared) != Some(Edge::TakeOver)
         {
@@ -81,21 +83,31 @@ impl Intent {
         }
         self.check_slot(over)?;
         let Admitted {
-            bound, by_member, others, database, checked, retention, assessed, partial, loads, ..
+            inventory,
+            desired,
+            row_count,
+            by_member,
+            others,
+            database,
+            checked,
+            retention,
+            assessed,
+            partial,
+            loads,
+            ..
         } = admitted;
         let before = over.map(|slot| slot.record.tables()).unwrap_or_default();
         let is_own = over.is_some_and(|slot| slot.record.operation == self.operation);
         self.check_direction(if is_own { &before } else { &[] }, &by_member)?;
         check_path(&before, &by_member)?;
-        let mut base = self.first_record(over, format, bound.inventory, bound.desired, now, random);
-        base.payload.predecessor = bound.predecessor;
-        base.payload.row_count = bound.row_count;
-        let inherited = over.map(|slot| slot.record.inheritance(&base.payload.inventory)).unwrap_or_default();
+        let mut record = self.first_record(over, format, inventory, desired, now, random);
+        record.payload.row_count = row_count;
+        let inherited =
+            over.map(|slot| slot.record.inheritance(&record.payload.inventory)).unwrap_or_default();
         let loads = loads.unwrap_or(inherited.loads);
         let references = assessed.map_or(inherited.references, |assessed| assessed.references);
-        let extension =
+        record.extension =
             Extension { retention, database, checked, partial, others, loads, references, ..inherited };
-        let mut record = FullRecord { base, extension };
         record.bind(by_member);
         if !record.can_store() {
             let message = "the operator has not yet upgraded the control table's binding row, which this publication needs; retrying";
@@ -108,7 +120,7 @@ impl Intent {
     /// What any operation starts from when it takes the record. Fences, history and verdicts outlive the one before it.
     pub(super) fn first_record(
         &self,
-        over: Option<&FullSlot>,
+        over: Option<&Slot>,
         format: u32,
         inventory: Inventory,
         desired: GenerationIdentity,
@@ -142,6 +154,7 @@ impl Intent {
                 error: None,
                 receipt: None,
             },
+            extension: Extension::default(),
         }
     }
 
@@ -153,7 +166,7 @@ impl Intent {
     }
 
     /// B-7 (m), C-9, api: what the slot's history refuses.
-    pub(crate) fn check_slot(&self, over: Option<&FullSlot>) -> Result<(), Finding> {
+    pub(crate) fn check_slot(&self, over: Option<&Slot>) -> Result<(), Finding> {
         let Some(slot) = over else { return Ok(()) };
         let recent = slot.record.recent_with_self(slot.version);
         let fences = slot.record.fences();
@@ -173,7 +186,7 @@ impl Intent {
     }
 
     /// api: an object does not publish over a newer one.
-    pub(crate) fn check_newer(&self, slot: &FullSlot) -> Result<(), Finding> {
+    pub(crate) fn check_newer(&self, slot: &Slot) -> Result<(), Finding> {
         let recent = slot.record.recent_with_self(slot.version);
         // Between two publications of partitions, their lists decide (T-1).
         let both_partial = |r: &Recent| self.names.is_partial() && self.names.is_source(&r.candidate);
@@ -235,7 +248,7 @@ fn check_path(before: &[MemberTables], now: &[MemberTables]) -> Result<(), Findi
 }
 
 /// PREPARED -> RELEASED (C-10) or DISPATCHING -> RELEASED (C-12).
-pub(crate) fn release(slot: &FullSlot, now: Now) -> Option<FullRecord> {
+pub(crate) fn release(slot: &Slot, now: Now) -> Option<Record> {
     edge(Actor::Own, slot.record.phase, Phase::Released)?;
     let mut next = slot.record.clone();
     next.phase = Phase::Released;
@@ -244,7 +257,7 @@ pub(crate) fn release(slot: &FullSlot, now: Now) -> Option<FullRecord> {
 }
 
 /// An operation takes the slot only if its record fits to the end (C-9).
-pub(crate) fn check_size(record: &FullRecord) -> Result<(), Finding> {
+pub(crate) fn check_size(record: &Record) -> Result<(), Finding> {
     let (bytes, limit) = (record.worst_case_bytes(), record.bytes_max());
     if bytes > limit {
         let message = format!(

@@ -30,8 +30,6 @@ pub(crate) mod standing;
 pub mod upkeep;
 pub mod verdict;
 
-pub use examination::{
-    Review, Standing, admission_ask, review, review_references, review_with, where_placed, where_retained,
-};
+pub use examination::{Review, Standing, admission_ask, review};
 pub use memory::{Memory, Requeue};
 pub use publication::*;

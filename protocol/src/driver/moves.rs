@@ -7,7 +7,7 @@ use crate::observation::database::ReplicatedDatabase;
 use crate::observation::generation::{GenerationIdentity, TableFact};
 use crate::observation::inventory::{Inventory, Member};
 use crate::observation::members::MembersAnswer;
-use crate::record::{Destination, Extension, FullRecord, FullSlot, MemberTables, Move, Payload, Retained};
+use crate::record::{Destination, Extension, MemberTables, Move, Payload, Record, Retained, Slot};
 use crate::strategy;
 use crate::strategy::exchange::classify::Classification;
 use crate::types::canonical::Canonical;
@@ -23,7 +23,7 @@ use crate::types::rule::Rule;
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct PlannedMove {
     /// The record that it replaces.
-    pub(crate) over: FullSlot,
+    pub(crate) over: Slot,
     pub(crate) generation: Retained,
     pub(crate) to: Destination,
     /// the record does not list the table. Its identities were just read, in the order of the present inventory.
@@ -49,8 +49,8 @@ impl PlannedMove {
         (inventory, database): (Inventory, Option<ReplicatedDatabase>),
         answer: &MembersAnswer,
         (now, random): (Now, &Random),
-    ) -> Result<FullRecord, Finding> {
-        let FullSlot { record: last, version } = &self.over;
+    ) -> Result<Record, Finding> {
+        let Slot { record: last, version } = &self.over;
         edge(Actor::Taker, last.phase, Phase::Prepared).ok_or_else(invariant)?;
         let fenced = last.fences();
         if fenced.len() >= FENCED_NAMES_MAX {
@@ -87,10 +87,9 @@ impl PlannedMove {
             Canonical::new("move/v1").bytes(last.key().bytes()).number(*version).bytes(&random.0).digest();
         let intent = intent.for_move(operation, self.generation.name.clone());
         let Payload { schema, desired, .. } = &last.payload;
-        let mut base =
-            intent.first_record(Some(&self.over), *schema, inventory, desired.clone(), now, random);
-        base.phase = if exists { Phase::Committed } else { Phase::Completed };
-        let mut record = FullRecord { base, extension };
+        let first = intent.first_record(Some(&self.over), *schema, inventory, desired.clone(), now, random);
+        let phase = if exists { Phase::Committed } else { Phase::Completed };
+        let mut record = Record { phase, extension, ..first };
         record.bind(tables);
         if exists {
             check_size(&record)?;

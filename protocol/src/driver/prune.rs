@@ -18,7 +18,7 @@ use crate::observation::database::{DatabaseAsk, LogEntries, is_replicated};
 use crate::observation::generation::GenerationIdentity;
 use crate::observation::inventory::{Inventory, Member};
 use crate::observation::members::{MembersAsk, Scope};
-use crate::record::{Destination, Extension, FullRecord, FullSlot, Owner, Retained, v2};
+use crate::record::{Destination, Owner, Retained, Slot, v2};
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -52,7 +52,7 @@ pub struct Pruner<'a, C, K, E> {
 /// A table that may be dropped, for as long as the record has the version that was judged.
 #[derive(Debug)]
 pub struct Prunable {
-    over: Option<FullSlot>,
+    over: Option<Slot>,
     write: Write,
     server: ServerUuid,
 }
@@ -174,7 +174,7 @@ impl<C: ControlTable, K: Catalog, E: Environment> Pruner<'_, C, K, E> {
         let (names, operation) = (&prunable.write.record.payload.names, prunable.operation());
         let intent = self.intent(names, &names.target);
         let read = read_record(&intent, &self.control.read_all(&intent.key().to_string()).await, 0);
-        let FullSlot { record, version } = read.ok()?.slot?;
+        let Slot { record, version } = read.ok()?.slot?;
         if record.operation == operation {
             return record.phase.is_final().then_some(true);
         }
@@ -225,10 +225,10 @@ fn without_history(
     inventory: &Inventory,
     table: &GenerationIdentity,
     random: &Random,
-) -> FullSlot {
+) -> Slot {
     let intent = intent.for_move(intent.operation, intent.names.retired(random));
     let never = Now { boot_ms: 0, wall_ms: 0 };
-    let mut base = intent.first_record(None, v2::SCHEMA, inventory.clone(), table.clone(), never, random);
-    base.phase = Phase::Completed;
-    FullSlot { record: FullRecord { base, extension: Extension::default() }, version: 0 }
+    let mut record = intent.first_record(None, v2::SCHEMA, inventory.clone(), table.clone(), never, random);
+    record.phase = Phase::Completed;
+    Slot { record, version: 0 }
 }

@@ -2,7 +2,7 @@
 
 pub use super::reconcile::reconcile;
 
-use crate::admission::{Terms, failing_queue, is_behind};
+use crate::admission::{failing_queue, is_behind};
 use crate::driver::examination::Answer;
 use crate::driver::intent::Intent;
 use crate::driver::placement;
@@ -60,8 +60,6 @@ pub struct Request<'a> {
     pub object: &'a ObjectState,
     /// Its operation. [`Intent::changed`] is ignored: the [`Tracker`](super::Tracker) decides it.
     pub intent: Intent,
-    /// What the object and its cluster ask for beyond the intent.
-    pub terms: Terms,
     /// A digest of what a person can change to have a failed DROP retried (G-4).
     pub inputs_digest: String,
 }

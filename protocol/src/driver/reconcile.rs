@@ -17,11 +17,11 @@ pub async fn reconcile<C: ControlTable, K: Catalog, D: Ddl, O: Owners, E: Enviro
     if tracker.set.is_some() {
         return Box::pin(set::reconcile_alone(request, tracker, ports, hold, written)).await;
     }
-    let Request { object, mut intent, terms, inputs_digest } = request.clone();
+    let Request { object, mut intent, inputs_digest } = request.clone();
     let operation = intent.operation;
     tracker.before_pass(object, &mut intent, &inputs_digest);
     let retries = std::mem::take(&mut tracker.retries);
-    let mut driver = Driver::new(intent, tracker.memory.clone()).with_retries(retries).with_terms(terms);
+    let mut driver = Driver::new(intent, tracker.memory.clone()).with_retries(retries);
     let mut report = drive(&mut driver, ports, || hold().is_some(), &written).await;
     tracker.retries.clone_from(&driver.pass.retries);
     if driver.pass.set.needs_set {

@@ -6,7 +6,7 @@ use crate::authority::control_table::{FacadeSeen, still_there, under_root};
 use crate::authority::read::AuthorityRead;
 use crate::driver::intent::Intent;
 use crate::observation::unread::read_failures;
-use crate::record::{FullSlot, VersionedRow};
+use crate::record::{Slot, VersionedRow};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
@@ -17,7 +17,7 @@ use crate::types::rule::Rule;
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct SlotRead {
     /// The decoded slot; none = no row.
-    pub(crate) slot: Option<FullSlot>,
+    pub(crate) slot: Option<Slot>,
     /// A server that answered: the one to write to.
     pub(crate) server: ServerUuid,
     /// A member that did not answer, if any.
@@ -100,8 +100,8 @@ pub(crate) fn lost_authority(intent: &Intent, read: &AuthorityRead, stale_ms: u6
     }
 }
 
-fn decode(row: &VersionedRow) -> Result<FullSlot, Finding> {
-    FullSlot::decode(row).map_err(|error| {
+fn decode(row: &VersionedRow) -> Result<Slot, Finding> {
+    Slot::decode(row).map_err(|error| {
         // A row is restored by its key, under its version.
         let (key, version) = (&row.row.target_key, row.version);
         let message = format!(
@@ -112,7 +112,7 @@ fn decode(row: &VersionedRow) -> Result<FullSlot, Finding> {
 }
 
 /// An operation that took the slot is either there or listed, unless the list no longer reaches back (F-2).
-fn listed(intent: &Intent, slot: &FullSlot, shown: u64) -> Result<(), Finding> {
+fn listed(intent: &Intent, slot: &Slot, shown: u64) -> Result<(), Finding> {
     let recent = &slot.record.payload.recent;
     let known =
         slot.record.operation == intent.operation || recent.iter().any(|r| r.operation == intent.operation);

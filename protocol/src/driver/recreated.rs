@@ -1,18 +1,18 @@
 //! H-2: what the Keeper record tells an object that was created again, also in a rebuilt Kubernetes cluster.
 
 use super::intent::Intent;
-use crate::admission::Terms;
 use crate::observation::generation::GenerationIdentity;
-use crate::record::{Ending, FullSlot, Recent, Record};
+use crate::record::{Ending, Recent, Record, Slot};
 use crate::types::canonical::Digest;
 use crate::types::identity::{Invocation, operation_id};
 
 /// The id under which this very request has ended in another Kubernetes cluster.
 ///
 /// Only an `invocationId` proves that. The same names and row count may stand for new data, whose table need not exist yet.
-pub(super) fn earlier_operation(intent: &Intent, terms: &Terms, slot: &FullSlot) -> Option<Digest> {
+pub(super) fn earlier_operation(intent: &Intent, slot: &Slot) -> Option<Digest> {
     // An object that has taken the record stays with the id under which it did.
-    let invocation = Invocation::Given(terms.invocation.clone().filter(|_| intent.witnessed.is_none())?);
+    let invocation =
+        Invocation::Given(intent.terms.invocation.clone().filter(|_| intent.witnessed.is_none())?);
     let Intent { owner, plan, root, names, .. } = intent;
     let is_same = |recent: &Recent| {
         recent.operation == operation_id(&recent.kube_uid, &owner.namespace, &invocation, *plan, *root, names)
@@ -37,14 +37,14 @@ pub struct Listed {
 }
 
 impl Listed {
-    pub(super) fn of(slot: &FullSlot, operation: Digest) -> Option<Self> {
-        let FullSlot { record, version } = slot;
+    pub(super) fn of(slot: &Slot, operation: Digest) -> Option<Self> {
+        let Slot { record, version } = slot;
         let mut completed = record.recent_with_self(*version);
         completed.retain(|recent| recent.ending == Ending::Completed);
         let entry = completed.iter().rfind(|recent| recent.operation == operation)?.clone();
         let retained = record.generations().into_iter().flat_map(|kept| kept.identities).flatten();
         let bound = record.payload.predecessor.iter().chain([&record.payload.desired]).cloned();
         let table = bound.chain(retained).find(|table| table.digest() == entry.desired);
-        Some(Self { is_last: completed.last() == Some(&entry), entry, table, record: record.base.clone() })
+        Some(Self { is_last: completed.last() == Some(&entry), entry, table, record: record.clone() })
     }
 }

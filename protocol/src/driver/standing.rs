@@ -1,7 +1,7 @@
 //! Decides what the first record of a set means for another of its records, and which writes follow from that (S-2, S-5).
 
 use crate::authority::Now;
-use crate::record::{Commit, Ending, FullRecord, FullSlot, Membership, SetEnding};
+use crate::record::{Commit, Ending, Membership, Record, SetEnding, Slot};
 use crate::types::canonical::Digest;
 use crate::types::phase::Phase;
 
@@ -18,7 +18,7 @@ pub(crate) struct View {
 }
 
 impl View {
-    pub(crate) fn of(slot: &FullSlot) -> Self {
+    pub(crate) fn of(slot: &Slot) -> Self {
         Self {
             version: slot.version,
             fence: slot.record.fence_digest(),
@@ -30,7 +30,7 @@ impl View {
 }
 
 /// How an operation has ended for good, as far as this record tells.
-pub(super) fn ended(slot: &FullSlot, operation: Digest) -> Option<Ending> {
+pub(super) fn ended(slot: &Slot, operation: Digest) -> Option<Ending> {
     let history = slot.record.recent_with_self(slot.version);
     let last = history.iter().rev().find(|recent| recent.operation == operation);
     last.map(|recent| recent.ending).filter(|ending| *ending != Ending::Released)
@@ -128,7 +128,7 @@ impl Change {
     }
 
     /// The next version of the record.
-    pub(crate) fn apply(&self, slot: &FullSlot, now: Now) -> FullRecord {
+    pub(crate) fn apply(&self, slot: &Slot, now: Now) -> Record {
         let (phase, set) = self.of(&View::of(slot));
         let mut record = slot.record.clone();
         record.phase = phase;

@@ -9,7 +9,7 @@ use crate::driver::publisher::{Ports, drive};
 use crate::driver::set::{SetTracker, carry};
 use crate::driver::verdict::{self, SlotName, Waits};
 use crate::driver::{Driver, End, Memory, Progress, Report, Requeue, Retries};
-use crate::record::{Extension, Owner, Slot};
+use crate::record::{Owner, Slot};
 use crate::types::limits::Deadlines;
 
 /// A `NameCleared` verdict that waits for the same deadline looks more often than this, and so is not made stale.
@@ -52,7 +52,7 @@ pub struct Outcome {
     /// Dead claims that the pass has cleared for a table with references from or to it (U-3, S-3).
     pub reference_resets: u32,
     /// The record, if the pass advanced a publication or cleared a fence. Its receipt is outdated then.
-    pub written: Option<(Slot, Extension)>,
+    pub written: Option<Slot>,
     /// Whether a repair began or ended in this pass (Q).
     pub repair: Progress,
 }
@@ -93,8 +93,7 @@ where
             reference_resets,
         };
     }
-    let advanced = report.slot.clone().filter(|_| !report.passed.is_empty());
-    let mut written = advanced.map(|slot| (slot, driver.pass.extension.clone()));
+    let mut written = report.slot.clone().filter(|_| !report.passed.is_empty());
     let mut writes = driver.pass.move_writes + report.passed.len();
     if report.slot.as_ref().is_some_and(|slot| slot.record.phase.is_final()) {
         // The publication has ended, and may have left a table to expire or a name to clear.

@@ -36,12 +36,11 @@ pub(super) fn judge_row(engine: &mut Engine, state: &State, row: u32) -> Result<
     if engine.excuses.is_empty() {
         return Ok(());
     }
-    let (record, extension) =
-        Record::decode_extended(&engine.rows.get(row).row).map_err(|e| e.to_string())?;
+    let record = Record::decode(&engine.rows.get(row).row).map_err(|e| e.to_string())?;
     if record.payload.inventory.members.len() != state.members.len() {
         return Err("X-4: the record does not bind every member".into());
     }
-    let Some(absent) = extension.absent else { return Ok(()) };
+    let Some(absent) = record.extension.absent else { return Ok(()) };
     let excused = real::server(state.members.len() - 1);
     let is_excused = absent.members.members().iter().all(|it| Some(&it.server_uuid) == excused.as_ref());
     if !is_excused || record.operation != engine.intents[ROLLBACK].operation {

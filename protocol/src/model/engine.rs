@@ -293,8 +293,7 @@ impl Engine {
         if let Some(known) = self.records.get(&row) {
             return Ok(known.clone());
         }
-        let (record, _) =
-            Record::decode_extended(&self.rows.get(row).row).map_err(|e| format!("C-9: {e}"))?;
+        let record = Record::decode(&self.rows.get(row).row).map_err(|e| format!("C-9: {e}"))?;
         self.reached.insert(format!("phase {}", record.phase));
         if record.phase == crate::types::phase::Phase::Completed && record.epoch == 1 {
             self.reached.insert(super::configs::ENDS_WITHOUT_CLEANUP.into());

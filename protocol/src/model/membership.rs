@@ -56,8 +56,8 @@ pub(super) fn must_reach(config: &Config) -> Vec<&'static str> {
 /// Whether an operation may end although this member has this target.
 pub(super) fn may_differ(engine: &Engine, state: &State, member: usize, target: Option<u8>) -> bool {
     let is_unbound = || {
-        let record = state.row().and_then(|row| Record::decode_extended(&engine.rows.get(row).row).ok());
-        record.is_some_and(|(record, _)| record.payload.inventory.members.len() <= member)
+        let record = state.row().and_then(|row| Record::decode(&engine.rows.get(row).row).ok());
+        record.is_some_and(|record| record.payload.inventory.members.len() <= member)
     };
     target == Some(OWN) || (target == Some(OUTDATED) && is_unbound())
 }
@@ -129,13 +129,13 @@ fn binds(before: &Inventory, now: &Inventory) -> bool {
 
 fn follow_record(steps: &mut Steps<'_>, bound: &Inventory) {
     let row = steps.state.row().map(|row| steps.engine.rows.get(row));
-    let Some((record, extension)) = row.and_then(|row| Record::decode_extended(&row.row).ok()) else {
+    let Some(record) = row.and_then(|row| Record::decode(&row.row).ok()) else {
         return;
     };
     if record.phase == Phase::Completed && !record.payload.verdicts.is_empty() {
         steps.engine.reached.insert("completed after following".to_owned());
     }
-    if !is_behind(&record, &extension, bound) {
+    if !is_behind(&record, bound) {
         return;
     }
     let (Some(afresh), Some(server)) = (person::afresh(steps.engine, steps.state, false), real::server(0))

@@ -11,7 +11,7 @@ use super::{real, worker};
 use crate::admission::inventory;
 use crate::authority::{Mutation, PendingCas};
 use crate::driver::verdict::{SlotName, ask};
-use crate::record::{FullSlot, Record};
+use crate::record::{Record, Slot};
 use crate::sql::parse::{Ddl, Statement, TableName};
 use crate::types::identity::{Action, CANDIDATE_INFIX, RETIRED_INFIX};
 use crate::verdict::{Decision, Inspection, Verdict, evidence};
@@ -207,7 +207,7 @@ fn decide(steps: &mut Steps<'_>, op: usize, decision: &Decision, late: bool) {
         decision: decision.clone(),
         evidence: afresh.digest(),
     };
-    let judge = |afresh: &Inspection| crate::verdict::apply(&verdict, afresh, real::now(false));
+    let judge = |afresh: &Inspection| crate::verdict::judge(&verdict, afresh, real::now(false));
     let Ok(record) = judge(&afresh) else { return };
     if late && judge(&Inspection { deadlines_past: false, ..afresh.clone() }).is_ok() {
         return;
@@ -229,7 +229,7 @@ fn decide(steps: &mut Steps<'_>, op: usize, decision: &Decision, late: bool) {
 
 pub(super) fn afresh(engine: &mut Engine, state: &State, late: bool) -> Option<Inspection> {
     let row = engine.rows.get(state.row()?);
-    let slot = FullSlot::decode(&row).ok()?;
+    let slot = Slot::decode(&row).ok()?;
     let names = &slot.record.payload.names;
     let name = SlotName {
         root: real::root(),
@@ -256,7 +256,7 @@ pub(super) fn afresh(engine: &mut Engine, state: &State, late: bool) -> Option<I
 fn rebinds(steps: &mut Steps<'_>, mutation: &Mutation) -> Option<u8> {
     let now = steps.engine.record(steps.state.row()?).ok()?;
     let (Mutation::Insert(row) | Mutation::Update { row, .. }) = mutation;
-    let members = Record::decode_extended(row).ok()?.0.payload.inventory.members.len();
+    let members = Record::decode(row).ok()?.payload.inventory.members.len();
     (members != now.payload.inventory.members.len()).then_some(members as u8)
 }
 

@@ -214,6 +214,7 @@ pub(crate) fn intent(op: u8, candidate: &str) -> Option<Intent> {
         },
         declared_internal_replication: false,
         accepted: Accepted::default(),
+        terms: crate::admission::Terms::default(),
         deadlines: DEADLINES,
         deleted: false,
         deadline_passed: false,

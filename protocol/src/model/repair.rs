@@ -68,7 +68,7 @@ impl Known {
 
 fn of_row(engine: &mut Engine, row: u32) -> Option<Rc<Repair>> {
     let stored = engine.rows.get(row);
-    let decode = || Record::decode_extended(&stored.row).ok()?.1.repair.map(|repair| Rc::new(*repair));
+    let decode = || Record::decode(&stored.row).ok()?.extension.repair.map(|repair| Rc::new(*repair));
     engine.repair.by_row.entry(row).or_insert_with(decode).clone()
 }
 

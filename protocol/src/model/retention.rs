@@ -30,16 +30,17 @@ pub(crate) enum Retains {
 /// Gives a driver what its operation asks for.
 pub(super) fn equip(engine: &Engine, intent: Intent, new: impl FnOnce(Intent) -> Driver) -> Driver {
     let op = engine.intents.iter().position(|known| known.operation == intent.operation);
-    let driver = new(intent);
     let retention = match (engine.retains, op) {
         (None, _) => Retention::default(),
-        (_, Some(UPKEEP)) => return driver.with_upkeep(Upkeep { grace_ms: 0, ..Upkeep::new(Vec::new()) }),
+        (_, Some(UPKEEP)) => {
+            return new(intent).with_upkeep(Upkeep { grace_ms: 0, ..Upkeep::new(Vec::new()) });
+        }
         (_, Some(ROLLBACK)) => Retention::asked(None, Some(engine.intents[0].operation)),
         (Some(Retains::Briefly), _) => Retention { seconds: Some(0), ..Retention::default() },
         (Some(Retains::ForLong), _) => Retention::asked(Some(86_400), None),
     };
     let (automatic_repair, excuses) = (engine.repair.is_automatic(), engine.excuses.clone());
-    driver.with_terms(Terms { retention, automatic_repair, excuses, ..Terms::default() })
+    new(Intent { terms: Terms { retention, automatic_repair, excuses, ..Terms::default() }, ..intent })
 }
 
 /// The state after operation 0 has published without a fault.
@@ -103,9 +104,8 @@ pub(super) fn judge_listing(engine: &mut Engine, state: &State, row: u32) -> Res
     if engine.retains.is_none() || !engine.is_final(row) {
         return Ok(());
     }
-    let (record, extension) =
-        Record::decode_extended(&engine.rows.get(row).row).map_err(|e| e.to_string())?;
-    let generations = record.generations(&extension);
+    let record = Record::decode(&engine.rows.get(row).row).map_err(|e| e.to_string())?;
+    let generations = record.generations();
     let number =
         |kept: &crate::record::Retained| kept.identities.iter().flatten().next().map_or(0, real::number);
     let mut listed: Vec<(String, u8)> =

@@ -101,14 +101,13 @@ mod tests {
             its
         };
         let members = vec![member(0, &[("t", 2, 3, 2), ("t__retired_a", 3, 1, 2)]), member(1, own)];
-        let (_, text) = include_str!("../../tests/corpus/record/1-PREPARED").split_once('\n').unwrap();
-        let mut payload: crate::record::Payload = serde_json::from_str(text).unwrap();
+        let mut payload = Record::sample().payload;
         payload.names.target = "t".into();
         let (fence, phase) = (
             crate::types::identity::FenceToken::draw(&real::random(0, 0, 0)),
             crate::types::phase::Phase::Completed,
         );
-        let record = Record { operation: payload.plan_digest, fence, phase, epoch: 0, payload };
+        let record = Record { operation: payload.plan_digest, fence, phase, payload, ..Record::sample() };
         let joined = |server: &ServerUuid| joined[usize::from(Some(server) == real::server(1).as_ref())];
         let shown = |statement: &Local| match statement {
             Local::Exchange(a, b) => format!("{}<>{}", a.table, b.table),

@@ -1,7 +1,7 @@
 //! V-3: `Rebound` does not remove a replica to which a table is pinned.
 
 use crate::observation::inventory::{Inventory, Member};
-use crate::record::{Extension, Record};
+use crate::record::Record;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
@@ -10,9 +10,10 @@ use crate::types::rule::Rule;
 ///
 /// # Errors
 /// The finding, which names the table and the replica.
-pub fn keeps_pins(record: &Record, extension: &Extension, inventory: &Inventory) -> Result<(), Finding> {
-    let held = extension.placement.iter().filter(|placement| placement.pinned).flat_map(|it| &it.holders);
-    let open = record.open_transition(extension).filter(|transition| transition.pinned);
+pub fn keeps_pins(record: &Record, inventory: &Inventory) -> Result<(), Finding> {
+    let held =
+        record.extension.placement.iter().filter(|placement| placement.pinned).flat_map(|it| &it.holders);
+    let open = record.open_transition().filter(|transition| transition.pinned);
     let wanted =
         open.into_iter().flat_map(|it| &it.wanted).filter_map(|it| record.payload.inventory.by_uuid(it));
     let is_removed = |member: &&Member| inventory.successor(member).is_none();

@@ -2,9 +2,9 @@
 
 use super::history::{Look, merged, words};
 use super::seen::{Observed, SeenMember, proved, seen_member, state_of};
-use super::{Account, Document, ExtendedDocument, SCHEMA_VERSION, account};
+use super::{Document, SCHEMA_VERSION, account};
 use crate::observation::inventory::Member;
-use crate::record::{Extension, Slot};
+use crate::record::Slot;
 use crate::strategy::exchange::classify::Classification;
 use crate::strategy::exchange::replica::MemberState;
 use crate::types::canonical::Digest;
@@ -61,17 +61,8 @@ impl<'a> Scene<'a> {
     }
 }
 
-/// [`of_extended`] for a record without an extension.
-pub fn of(scene: Scene<'_>, earlier: Option<&Document>) -> Document {
-    of_extended(scene, &Extension::default(), earlier.cloned().map(Into::into).as_ref()).document
-}
-
 /// The document. What an earlier one of the same operation knew is kept; one of a newer version of the record stands.
-pub fn of_extended(
-    scene: Scene<'_>,
-    extension: &Extension,
-    earlier: Option<&ExtendedDocument>,
-) -> ExtendedDocument {
+pub fn of(scene: Scene<'_>, earlier: Option<&Document>) -> Document {
     let Scene {
         publication_cluster,
         slot,
@@ -88,7 +79,7 @@ pub fn of_extended(
     let earlier = earlier.filter(|earlier| earlier.account.operation == account.operation);
     // An operation's end is its last state, also if a restore has given it a lower version (C-15).
     let has_ended = |phase| matches!(phase, Phase::Completed | Phase::Abandoned);
-    let ends_after_a_restore = |earlier: &&ExtendedDocument| {
+    let ends_after_a_restore = |earlier: &&Document| {
         earlier.record_version >= slot.version
             && has_ended(account.phase)
             && !has_ended(earlier.account.phase)
@@ -97,21 +88,8 @@ pub fn of_extended(
     if let Some(newer) = earlier.filter(|earlier| earlier.record_version > slot.version) {
         return newer.clone();
     }
-    let earlier = earlier.map(|earlier| &earlier.document);
     let (classification, cause) = words(class);
-    let look = Observed {
-        at_ms: now_ms,
-        version: looked_at.unwrap_or(slot.version),
-        classification: classification.clone(),
-        cause: cause.clone(),
-        evidence,
-        members: members(&account, extension, seen),
-    };
-    let observed = match account.phase {
-        Phase::Completed => completed(&account, extension, look, looked_at.is_some(), earlier),
-        _ => Some(look).filter(|look| !look.members.is_empty()),
-    };
-    let now = last_look(slot, looked_at, (classification, cause), evidence, now_ms);
+    let now = last_look(slot, looked_at, (classification.clone(), cause.clone()), evidence, now_ms);
     let mut looks = merged(earlier.map(|e| e.history.as_slice()).unwrap_or_default(), &history);
     // A member that lags, or Keeper restored from a backup: what was known of later versions is not this one's.
     looks.retain(|look| look.version <= slot.version);
@@ -124,31 +102,41 @@ pub fn of_extended(
     server_versions.retain(|server, _| account.members.iter().any(|m| m.server_uuid == *server));
     // Not a digest of anything yet.
     let unsealed = Digest::of_bytes(&[]);
-    let document = Document {
+    let mut document = Document {
         schema: SCHEMA_VERSION,
         digest: unsealed,
         account_digest: unsealed,
         record_version: slot.version,
         publication_cluster,
         account,
-        observed,
+        observed: None,
         history: looks,
         operator_version: operator_version.to_owned(),
         server_versions,
+        extension: slot.record.extension.clone(),
     };
-    ExtendedDocument { document, extension: extension.clone() }.sealed()
+    let version = looked_at.unwrap_or(slot.version);
+    let look = Observed {
+        at_ms: now_ms,
+        version,
+        classification,
+        cause,
+        evidence,
+        members: members(&document, seen),
+    };
+    document.observed = match document.account.phase {
+        Phase::Completed => completed(&document, look, looked_at.is_some(), earlier),
+        _ => Some(look).filter(|look| !look.members.is_empty()),
+    };
+    document.sealed()
 }
 
 /// Every member, in the order of the inventory; empty = nobody looked.
-fn members(
-    account: &Account,
-    extension: &Extension,
-    seen: &BTreeMap<ServerUuid, MemberState>,
-) -> Vec<SeenMember> {
-    let expected = account.members.iter().filter(|_| !seen.is_empty());
+fn members(document: &Document, seen: &BTreeMap<ServerUuid, MemberState>) -> Vec<SeenMember> {
+    let expected = document.account.members.iter().filter(|_| !seen.is_empty());
     let one = |member: &Member| {
         let state = seen.get(&member.server_uuid).unwrap_or(&MemberState::Unobserved);
-        seen_member(account, extension, &member.server_uuid, state)
+        seen_member(document, &member.server_uuid, state)
     };
     expected.map(one).collect()
 }
@@ -156,8 +144,7 @@ fn members(
 /// Of a completed operation: what was told before, else what its last step proved (G-5, J-2), which is as old as the
 /// record. Members that joined since (J-4) were no part of that proof: of them only a look tells.
 fn completed(
-    account: &Account,
-    extension: &Extension,
+    document: &Document,
     look: Observed,
     looked: bool,
     earlier: Option<&Document>,
@@ -166,17 +153,18 @@ fn completed(
     let still_fits = |told: &&Observed| {
         told.members
             .iter()
-            .all(|m| state_of(m).is_some_and(|s| *m == seen_member(account, extension, &m.server_uuid, &s)))
+            .all(|m| state_of(m).is_some_and(|s| *m == seen_member(document, &m.server_uuid, &s)))
     };
     if let Some(told) = told.and_then(|told| told.observed.as_ref()).filter(still_fits) {
         return Some(told.clone());
     }
+    let account = &document.account;
     if account.may_have_decided("Rebound") {
         return Some(look).filter(|look| looked && !look.members.is_empty());
     }
-    let state = proved(account, extension);
+    let state = proved(document);
     let proof = account.members.iter().map(|m| (m.server_uuid.clone(), state.clone())).collect();
-    Some(Observed { at_ms: account.updated_ms, members: members(account, extension, &proof), ..look })
+    Some(Observed { at_ms: account.updated_ms, members: members(document, &proof), ..look })
 }
 
 /// The version that the document is about. What was found at an older one is that one's, and led to this one.

@@ -1,10 +1,10 @@
 //! A receipt against the cluster as it is: what Keeper says of the operation, and what the members serve.
 
-use super::{Document, ExtendedDocument, Flaw, account};
+use super::{Document, Flaw};
 use crate::observation::generation::TableFact;
 use crate::observation::inventory::Inventory;
 use crate::observation::members::MembersAnswer;
-use crate::record::{Ending, Extension, Recent, Slot};
+use crate::record::{Ending, Recent, Slot};
 use crate::types::limits::RECENT_OPERATIONS_MAX;
 use crate::types::phase::Phase;
 
@@ -17,34 +17,24 @@ pub struct Live {
     pub drifted: Vec<Flaw>,
 }
 
-/// [`compare_extended`] for a receipt and a record without an extension.
+/// Compares. `slot`: of the receipt's target; none = Keeper has no such record.
 pub fn compare(document: &Document, slot: Option<&Slot>, members: &MembersAnswer) -> Live {
-    compare_extended(&document.clone().into(), slot, &Extension::default(), members)
-}
-
-/// Compares. `slot`: of the receipt's target; none = Keeper has no such record. `extension` is that slot's.
-pub fn compare_extended(
-    document: &ExtendedDocument,
-    slot: Option<&Slot>,
-    extension: &Extension,
-    members: &MembersAnswer,
-) -> Live {
     let mut live = Live::default();
     match slot {
         None => live.contradicted.push(Flaw::new("RecordMissing", "Keeper has no record of this target")),
         Some(slot) if slot.record.operation == document.account.operation => {
-            own(document, slot, extension, &mut live);
+            own(document, slot, &mut live);
         }
         Some(slot) => listed(document, slot, &mut live),
     }
     if document.account.phase == Phase::Completed {
-        served(document, extension, members, &mut live);
+        served(document, slot, members, &mut live);
     }
     live
 }
 
 /// The operation still holds the slot.
-fn own(document: &Document, slot: &Slot, extension: &Extension, live: &mut Live) {
+fn own(document: &Document, slot: &Slot, live: &mut Live) {
     let told = document.record_version;
     if slot.version > told {
         let message = format!(
@@ -52,7 +42,7 @@ fn own(document: &Document, slot: &Slot, extension: &Extension, live: &mut Live)
             slot.version
         );
         live.drifted.push(Flaw::new("RecordMovedOn", message));
-    } else if account(&slot.record).digest_with(extension) != document.account_digest {
+    } else if slot.record.account_digest() != document.account_digest {
         let message = format!("version {} of the Keeper record does not match the receipt", slot.version);
         live.contradicted.push(Flaw::new("RecordDiffers", message));
     } else if slot.version < told {
@@ -112,11 +102,12 @@ fn is_of(document: &Document, recent: &Recent) -> bool {
 }
 
 /// H-2: every member of the receipt still serves what was published.
-fn served(document: &ExtendedDocument, now: &Extension, members: &MembersAnswer, live: &mut Live) {
+fn served(document: &Document, slot: Option<&Slot>, members: &MembersAnswer, live: &mut Live) {
     let account = &document.account;
     let inventory = Inventory { cluster: account.names.cluster.clone(), members: account.members.clone() };
     // V-4: a later placement may have taken the table from some of them.
-    let former = now.placement.as_ref().map(|placement| placement.others_in(&inventory)).unwrap_or_default();
+    let placement = slot.and_then(|slot| slot.record.extension.placement.as_ref());
+    let former = placement.map(|placement| placement.others_in(&inventory)).unwrap_or_default();
     for member in &former.holders(&inventory).members {
         let desired = document.tables_of(&member.server_uuid).desired;
         let answers = members.members.iter().find(|answer| answer.server_uuid == member.server_uuid);

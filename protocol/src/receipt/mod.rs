@@ -6,7 +6,6 @@
 //! the rest (no CAS is made for it), so that a receipt that was changed afterwards differs from what Keeper says.
 
 mod build;
-mod extended;
 mod history;
 mod live;
 mod seen;
@@ -16,34 +15,34 @@ pub mod verify;
 
 pub use crate::record::account::{Account, Sent, account};
 pub(crate) use build::last_look;
-pub use build::{Scene, of, of_extended};
-pub use extended::ExtendedDocument;
+pub use build::{Scene, of};
 pub(crate) use history::words;
 pub use history::{HISTORY_MAX, Look, merged};
-pub use live::{Live, compare, compare_extended};
+pub use live::{Live, compare};
 pub use seen::{Identity, Observed, SeenMember};
 pub use set::{SetReceipt, verify_set};
-pub use verify::{Flaw, verify, verify_extended};
+pub use verify::{Flaw, verify};
 
-use crate::record::account::digest_of;
+use crate::record::account::{account_digest, digest_of};
+use crate::record::{Extension, MemberTables};
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::identity::ServerUuid;
 use crate::types::limits::VERDICTS_MAX;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The schema of a [`Document`], whose reader refuses a newer one. [`ExtendedDocument`] reads the next one too.
-pub const SCHEMA_VERSION: u32 = 1;
+/// The newest schema of a [`Document`], whose reader refuses a newer one. Schema 1 is the same without `extension`.
+pub const SCHEMA_VERSION: u32 = 2;
 
 /// The document.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Document {
-    /// [`SCHEMA_VERSION`].
+    /// 2 if the receipt has an extension, and 1 otherwise.
     pub schema: u32,
     /// Digest of all the rest.
     pub digest: Digest,
-    /// Digest of `account`, as it stands in the authority record.
+    /// Digest of `account` and `extension`, as it stands in the authority record.
     pub account_digest: Digest,
     /// `_version` of that record.
     pub record_version: u64,
@@ -59,6 +58,9 @@ pub struct Document {
     pub operator_version: String,
     /// By member, as far as known.
     pub server_versions: BTreeMap<ServerUuid, String>,
+    /// What the record holds beside the account.
+    #[serde(default, skip_serializing_if = "Extension::is_empty")]
+    pub extension: Extension,
 }
 
 impl Account {
@@ -74,15 +76,27 @@ impl Account {
 }
 
 impl Document {
-    /// With the digests of what it says.
+    /// With its schema, and the digests of what it says.
     #[must_use]
     pub fn sealed(mut self) -> Self {
-        self.account_digest = self.account.digest();
+        self.schema = self.schema_needed();
+        self.account_digest = account_digest(&self.account, &self.extension);
         self.digest = self.seal();
         self
     }
 
-    /// The digest of everything but itself.
+    fn schema_needed(&self) -> u32 {
+        if self.extension.is_empty() { 1 } else { SCHEMA_VERSION }
+    }
+
+    /// P-3: the tables that one member was bound to.
+    pub fn tables_of(&self, server: &ServerUuid) -> MemberTables {
+        let Account { members, predecessor, desired, .. } = &self.account;
+        let first = || MemberTables { predecessor: predecessor.clone(), desired: desired.clone() };
+        self.extension.own(members, server).cloned().unwrap_or_else(first)
+    }
+
+    /// The digest of everything but itself. `account_digest` stands for the extension.
     fn seal(&self) -> Digest {
         let Self {
             schema,
@@ -95,6 +109,7 @@ impl Document {
             history,
             operator_version,
             server_versions,
+            extension: _,
         } = self;
         let more = (observed, history, operator_version, server_versions);
         Canonical::new("receipt/v1")
@@ -114,10 +129,30 @@ impl Document {
     }
 
     /// Reads a document strictly; whether it holds is for [`verify`].
-    ///
-    /// # Errors
-    /// The flaw that makes it unreadable.
     pub fn parse(text: &str) -> Result<Self, Flaw> {
-        ExtendedDocument::parse_up_to(SCHEMA_VERSION, text).map(|receipt| receipt.document)
+        let unreadable = |message: String| Flaw::new("NotADocument", message);
+        let json: serde_json::Value = serde_json::from_str(text).map_err(|e| {
+            unreadable(format!("the receipt is not JSON (get it with `receipt NAME -o json`): {e}"))
+        })?;
+        match json.get("schema").and_then(serde_json::Value::as_u64) {
+            Some(schema) if (1..=SCHEMA_VERSION.into()).contains(&schema) => {}
+            Some(newer) => {
+                let message = format!(
+                    "the receipt has schema {newer}, but this binary reads up to schema {SCHEMA_VERSION}; use a newer binary"
+                );
+                return Err(Flaw::new("UnknownSchema", message));
+            }
+            None => return Err(unreadable("the receipt has no schema version".into())),
+        }
+        let mismatch = |e| unreadable(format!("the receipt does not match the published schema: {e}"));
+        let receipt = Self::deserialize(&json).map_err(mismatch)?;
+        // What this reader would drop, it must not vouch for.
+        if serde_json::to_value(&receipt).ok().as_ref() != Some(&json) {
+            return Err(unreadable("the receipt has fields that are not in the schema".into()));
+        }
+        if receipt.schema != receipt.schema_needed() {
+            return Err(unreadable("a receipt has `extension` if and only if its schema is 2".into()));
+        }
+        Ok(receipt)
     }
 }

@@ -1,8 +1,8 @@
 //! What a receipt says of the members: their identities before and after.
 
-use super::Account;
+use super::Document;
 use crate::observation::generation::GenerationIdentity;
-use crate::record::{Extension, MemberTables};
+use crate::record::MemberTables;
 use crate::strategy::exchange::replica::{Found, MemberState, Mismatch};
 use crate::types::canonical::Digest;
 use crate::types::identity::{Action, ServerUuid, TableUuid};
@@ -74,8 +74,9 @@ fn target_in(own: &MemberTables, state: &MemberState) -> Option<Identity> {
 }
 
 /// The state that COMPLETED proves of every member.
-pub(super) fn proved(account: &Account, extension: &Extension) -> MemberState {
-    let keeps = extension.retention.seconds.is_some() && !account.decided("Committed");
+pub(super) fn proved(document: &Document) -> MemberState {
+    let account = &document.account;
+    let keeps = document.extension.retention.seconds.is_some() && !account.decided("Committed");
     match account
         .dispatches
         .last()
@@ -87,13 +88,8 @@ pub(super) fn proved(account: &Account, extension: &Extension) -> MemberState {
     }
 }
 
-pub(super) fn seen_member(
-    account: &Account,
-    extension: &Extension,
-    server: &ServerUuid,
-    state: &MemberState,
-) -> SeenMember {
-    let own = account.tables_of(extension, server);
+pub(super) fn seen_member(document: &Document, server: &ServerUuid, state: &MemberState) -> SeenMember {
+    let (account, own) = (&document.account, document.tables_of(server));
     // T-4: once partitions are replaced, the record binds the target as `desired`. It has been the target all along.
     let replaced = account.dispatches.first().is_some_and(|first| first.result.is_some())
         || account.phase == Phase::Completed;

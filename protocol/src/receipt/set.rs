@@ -1,6 +1,6 @@
 //! S: one receipt for a set. It is the receipts of its tables, whose records show that they belong together.
 
-use super::{ExtendedDocument, Flaw, verify_extended};
+use super::{Document, Flaw, verify};
 use crate::record::{Membership, SetEnding};
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::phase::Phase;
@@ -18,7 +18,7 @@ pub struct SetReceipt {
     /// Digest of the tables' digests, in their order.
     pub digest: Digest,
     /// One for each table that the set publishes.
-    pub tables: Vec<ExtendedDocument>,
+    pub tables: Vec<Document>,
 }
 
 #[derive(Deserialize)]
@@ -31,7 +31,7 @@ struct Unchecked {
 
 impl SetReceipt {
     /// From the tables' receipts.
-    pub fn of(tables: Vec<ExtendedDocument>) -> Self {
+    pub fn of(tables: Vec<Document>) -> Self {
         Self { schema: SET_SCHEMA, digest: seal(&tables), tables }
     }
 
@@ -59,12 +59,12 @@ impl SetReceipt {
                 format!("the set's receipt has schema {schema}, but this binary reads schema {SET_SCHEMA}");
             return Err(Flaw::new("UnknownSchema", message));
         }
-        let tables = tables.iter().map(|table| ExtendedDocument::parse(&table.to_string()));
+        let tables = tables.iter().map(|table| Document::parse(&table.to_string()));
         Ok(Self { schema, digest, tables: tables.collect::<Result<_, _>>()? })
     }
 }
 
-fn seal(tables: &[ExtendedDocument]) -> Digest {
+fn seal(tables: &[Document]) -> Digest {
     tables
         .iter()
         .fold(Canonical::new("set-receipt/v1"), |all, table| all.bytes(table.digest.bytes()))
@@ -80,7 +80,7 @@ pub fn verify_set(receipt: &SetReceipt) -> Vec<Flaw> {
         let named = |flaw: Flaw| {
             Flaw::new(flaw.name, format!("{}.{}: {}", names.database, names.target, flaw.message))
         };
-        flaws.extend(verify_extended(table).into_iter().map(named));
+        flaws.extend(verify(table).into_iter().map(named));
     }
     let mut unless =
         |holds: bool, name, message: &str| flaws.extend((!holds).then(|| Flaw::new(name, message)));
@@ -100,9 +100,8 @@ pub fn verify_set(receipt: &SetReceipt) -> Vec<Flaw> {
     unless(one, "CommitMissing", "statements were sent without one commit of the whole set (S-2)");
 
     // A table that a verdict has ended by hand is what that verdict says.
-    let by_hand = |table: &&ExtendedDocument| {
-        ["Committed", "NotApplied"].iter().any(|word| table.account.decided(word))
-    };
+    let by_hand =
+        |table: &&Document| ["Committed", "NotApplied"].iter().any(|word| table.account.decided(word));
     let phases: Vec<Phase> =
         tables.iter().filter(|table| !by_hand(table)).map(|table| table.account.phase).collect();
     let endings = || sets.iter().filter_map(|set| set.ending());

@@ -6,8 +6,9 @@ mod order;
 mod repair;
 mod steps;
 
-use super::{Document, ExtendedDocument};
+use super::Document;
 use crate::observation::inventory::Inventory;
+use crate::record::account::account_digest;
 use crate::types::identity::Names;
 use std::fmt;
 
@@ -44,37 +45,32 @@ impl Flaws {
     }
 }
 
-/// [`verify_extended`] for a receipt without an extension.
-pub fn verify(document: &Document) -> Vec<Flaw> {
-    verify_extended(&document.clone().into())
-}
-
 /// Everything that is wrong; empty = the receipt holds.
-pub fn verify_extended(document: &ExtendedDocument) -> Vec<Flaw> {
+pub fn verify(document: &Document) -> Vec<Flaw> {
     let mut flaws = Flaws::default();
     seals(document, &mut flaws);
     bound(document, &mut flaws);
     tables(document, &mut flaws);
-    steps::check(&document.account, &document.extension, &mut flaws);
+    steps::check(document, &mut flaws);
     repair::check(document, &mut flaws);
     order::check(document, &mut flaws);
     members::check(document, &mut flaws);
     flaws.0
 }
 
-fn seals(document: &ExtendedDocument, flaws: &mut Flaws) {
+fn seals(document: &Document, flaws: &mut Flaws) {
     flaws.unless(document.digest == document.seal(), "DigestMismatch", || {
         "the receipt does not match its digest".into()
     });
     flaws.unless(
-        document.account_digest == document.account.digest_with(&document.extension),
+        document.account_digest == account_digest(&document.account, &document.extension),
         "AccountDigestMismatch",
         || "`account` does not match `accountDigest`".into(),
     );
 }
 
 /// B, A-8: what admission would not have bound.
-fn bound(document: &ExtendedDocument, flaws: &mut Flaws) {
+fn bound(document: &Document, flaws: &mut Flaws) {
     let account = &document.account;
     let names = &account.names;
     let valid = Names::of_either(&names.cluster, &names.database, &names.target, &names.candidate);
@@ -98,7 +94,7 @@ fn bound(document: &ExtendedDocument, flaws: &mut Flaws) {
 }
 
 /// B-7, P-3: each member is bound to its own two tables, and no table is both old and new.
-fn tables(document: &ExtendedDocument, flaws: &mut Flaws) {
+fn tables(document: &Document, flaws: &mut Flaws) {
     let (account, listed) = (&document.account, &document.extension.by_member);
     let complete = listed.first().is_none_or(|first| {
         listed.len() == account.members.len()

@@ -1,6 +1,6 @@
 //! what the record of an emergency rollback says about the replicas that it started without.
 
-use super::{Extension, FullRecord, Others};
+use super::{Extension, Others, Record};
 use serde::{Deserialize, Serialize};
 
 /// The record binds these replicas like all others, but admission and the last check have not seen them.
@@ -19,12 +19,11 @@ impl Extension {
     }
 }
 
-impl FullRecord {
+impl Record {
     /// The record with only the replicas that admission saw. None if it saw all of them. It is never stored.
     pub(crate) fn without_absent(&self) -> Option<Self> {
         let inventory = self.extension.absent.as_ref()?.members.holders(&self.payload.inventory);
-        let tables =
-            inventory.members.iter().map(|it| self.extension.tables_of(&self.payload, &it.server_uuid));
+        let tables = inventory.members.iter().map(|it| self.tables_of(&it.server_uuid));
         let tables = tables.collect();
         let mut record = self.clone();
         record.rebind(inventory, tables);

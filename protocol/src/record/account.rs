@@ -1,11 +1,11 @@
 //! The part of an audit receipt that comes from the Keeper record. Every write of the record stores its digest.
 
-use super::{Dispatch, Extension, MemberTables, Owner, Record, VerdictNote};
+use super::{Dispatch, Extension, Owner, Record, VerdictNote};
 use crate::observation::generation::GenerationIdentity;
 use crate::observation::inventory::Member;
 use crate::observation::queue::{Binding, Receipt};
 use crate::types::canonical::{Canonical, Digest};
-use crate::types::identity::{Action, Names, RootId, RowExpectation, ServerUuid};
+use crate::types::identity::{Action, Names, RootId, RowExpectation};
 use crate::types::phase::Phase;
 use serde::{Deserialize, Serialize};
 
@@ -81,20 +81,31 @@ pub struct Sent {
 }
 
 impl Account {
-    /// What the authority record holds of this account.
-    pub fn digest(&self) -> Digest {
+    /// The digest of the account alone. The digest of a receipt covers it.
+    pub(crate) fn digest(&self) -> Digest {
         digest_of("receipt-account/v1", self)
     }
+}
 
-    /// The same, of a record that has this extension.
-    pub fn digest_with(&self, extension: &Extension) -> Digest {
-        if extension.is_empty() { self.digest() } else { digest_of("receipt-account/v2", &(self, extension)) }
+/// What a record and its receipt both hold. It depends on the order of the fields of both types.
+pub(crate) fn account_digest(account: &Account, extension: &Extension) -> Digest {
+    if extension.is_empty() {
+        account.digest()
+    } else {
+        digest_of("receipt-account/v2", &(account, extension))
+    }
+}
+
+impl Record {
+    /// The digest of all that a receipt shows of this record.
+    pub fn account_digest(&self) -> Digest {
+        account_digest(&account(self), &self.extension)
     }
 
-    /// P-3: one member's tables.
-    pub fn tables_of(&self, extension: &Extension, server: &ServerUuid) -> MemberTables {
-        let first = || MemberTables { predecessor: self.predecessor.clone(), desired: self.desired.clone() };
-        extension.own(&self.members, server).cloned().unwrap_or_else(first)
+    /// With the digest of its receipt: what every CAS writes.
+    pub(crate) fn sealed(mut self) -> Self {
+        self.payload.receipt = Some(self.account_digest());
+        self
     }
 }
 

@@ -2,15 +2,14 @@
 //! The layouts are in `v1.rs` and `v2.rs`. `payload.schema` says which one a record is written in.
 
 use super::retention::{is_candidate_name, is_generation_name};
-use super::{Extension, FullRecord, Payload, RawRow, Record, v1, v2};
+use super::{Extension, Payload, RawRow, Record, Slot, VersionedRow, v1, v2};
 use crate::types::canonical::Digest;
 use crate::types::identity::{Action, FenceToken};
 use crate::types::limits::{
     FENCED_NAMES_MAX, RECENT_OPERATIONS_MAX, RECORD_BYTES_MAX, RECORD_V2_BYTES_MAX, VERDICTS_MAX,
 };
 use crate::types::phase::Phase;
-use serde::de::Error as _;
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::Deserialize;
 
 /// The newest record format that this operator reads and writes. It refuses a newer one and leaves the row as it is.
 pub const SCHEMA_VERSION: u32 = v2::SCHEMA;
@@ -65,11 +64,6 @@ fn read_payload(text: &str) -> Result<(Payload, Extension), RecordError> {
     }
 }
 
-/// A caller that cannot keep the extension must not get the rest: its next write would lose it.
-fn unextended<T>((read, extension): (T, Extension)) -> Result<T, RecordError> {
-    if extension.is_empty() { Ok(read) } else { Err(v2::NEEDS_NEWER_OPERATOR) }
-}
-
 /// Only a format after the first may be longer than the first one's limit.
 fn is_oversized(payload: &str) -> bool {
     payload.len() > RECORD_V2_BYTES_MAX
@@ -77,53 +71,15 @@ fn is_oversized(payload: &str) -> bool {
             && !schema_of(payload).is_ok_and(|schema| schema > v1::SCHEMA.into()))
 }
 
-impl Serialize for Payload {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        if self.schema == v2::SCHEMA {
-            v2::Stored::of(self.clone(), &Extension::default()).serialize(serializer)
-        } else {
-            v1::Stored::serialize(self, serializer)
-        }
-    }
-}
-
-impl<'de> Deserialize<'de> for Payload {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let json = serde_json::Value::deserialize(deserializer)?;
-        read_payload(&json.to_string()).and_then(unextended).map_err(D::Error::custom)
+impl Slot {
+    pub(crate) fn decode(found: &VersionedRow) -> Result<Self, RecordError> {
+        Ok(Self { record: Record::decode(&found.row)?, version: found.version })
     }
 }
 
 impl Record {
     /// The columns to write.
     pub fn encode(&self) -> RawRow {
-        self.encode_extended(&Extension::default())
-    }
-
-    /// Reads a row strictly: what it accepts, [`Self::encode`] gives back byte for byte.
-    ///
-    /// # Errors
-    /// [`RecordError`] (C-9), also for a row that has an [`Extension`].
-    pub fn decode(row: &RawRow) -> Result<Self, RecordError> {
-        Self::decode_extended(row).and_then(unextended)
-    }
-
-    /// The columns to write, for a record with an extension. Only format 2 can store one.
-    pub fn encode_extended(&self, extension: &Extension) -> RawRow {
-        FullRecord::of(self, extension).encode()
-    }
-
-    /// Like [`Self::decode`], for a caller that keeps the extension.
-    ///
-    /// # Errors
-    /// [`RecordError`] (C-9).
-    pub fn decode_extended(row: &RawRow) -> Result<(Self, Extension), RecordError> {
-        FullRecord::decode(row).map(|record| (record.base, record.extension))
-    }
-}
-
-impl FullRecord {
-    pub(crate) fn encode(&self) -> RawRow {
         let payload = self.payload_text();
         RawRow {
             target_key: self.key().to_string(),
@@ -139,13 +95,14 @@ impl FullRecord {
     fn payload_text(&self) -> String {
         // A struct of strings, numbers and lists always serialises.
         if self.payload.schema == v2::SCHEMA {
-            serde_json::to_string(&v2::Stored::of(self.payload.clone(), &self.extension)).unwrap_or_default()
+            serde_json::to_string(&v2::Stored::of(self.clone())).unwrap_or_default()
         } else {
-            serde_json::to_string(&self.payload).unwrap_or_default()
+            v1::write(&self.payload)
         }
     }
 
-    pub(crate) fn decode(row: &RawRow) -> Result<Self, RecordError> {
+    /// Reads a row strictly: what it accepts, [`Self::encode`] gives back byte for byte (C-9).
+    pub fn decode(row: &RawRow) -> Result<Self, RecordError> {
         if is_oversized(&row.payload) {
             return Err(RecordError::Oversized(row.payload.len()));
         }
@@ -154,7 +111,7 @@ impl FullRecord {
             return Err(RecordError::DigestMismatch);
         }
         let (payload, extension) = read_payload(&row.payload)?;
-        let base = Record {
+        let record = Self {
             operation: Digest::try_from(row.operation_id.clone())
                 .map_err(|_| RecordError::Malformed("operation_id"))?,
             fence: FenceToken::try_from(row.fence_token.clone())
@@ -162,8 +119,8 @@ impl FullRecord {
             phase: Phase::parse(&row.phase).ok_or(RecordError::Malformed("phase"))?,
             epoch: row.dispatch_epoch,
             payload,
+            extension,
         };
-        let record = Self { base, extension };
         record.check(row)?;
         record.check_transition()?;
         record.check_retention()?;

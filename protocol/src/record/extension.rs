@@ -1,6 +1,6 @@
-//! Defines what a record in format 2 holds beside its [`super::Payload`], whose fields are fixed by release 0.1.0 (O-1).
+//! The parts of a record that only some operations have, and the tables that a record binds on each member.
 
-use super::{Checked, Membership, Payload, Repair, Retention};
+use super::{Checked, Membership, Payload, Record, Repair, Retention};
 use crate::observation::database::ReplicatedDatabase;
 use crate::observation::generation::GenerationIdentity;
 use crate::observation::inventory::{Inventory, Member};
@@ -9,7 +9,7 @@ use crate::types::canonical::Digest;
 use crate::types::identity::ServerUuid;
 use serde::{Deserialize, Serialize};
 
-/// Read and written together with a record. It is empty in format 1.
+/// It is empty for the plain swap of a table that is the same on every member.
 ///
 /// Audit receipts show it as it serialises, and their digests cover that. So a field is left out while it is empty.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -81,7 +81,6 @@ pub(crate) struct Load {
 /// The two tables of an operation on one member.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct MemberTables {
     /// What the target was; none = absent.
     pub predecessor: Option<GenerationIdentity>,
@@ -134,26 +133,8 @@ impl Extension {
         *self == Self::default()
     }
 
-    /// Each member's tables, in the order of the inventory (P-3).
-    pub fn tables(&self, payload: &Payload) -> Vec<MemberTables> {
-        payload.inventory.members.iter().map(|member| self.tables_of(payload, &member.server_uuid)).collect()
-    }
-
-    /// One member's tables. A server that is no member is measured against the first member's (P-3).
-    pub fn tables_of(&self, payload: &Payload, server: &ServerUuid) -> MemberTables {
-        self.own(&payload.inventory.members, server).cloned().unwrap_or_else(|| MemberTables {
-            predecessor: payload.predecessor.clone(),
-            desired: payload.desired.clone(),
-        })
-    }
-
     pub(crate) fn own(&self, members: &[Member], server: &ServerUuid) -> Option<&MemberTables> {
         self.by_member.get(members.iter().position(|member| member.server_uuid == *server)?)
-    }
-
-    /// The replica groups of the new table (P-1).
-    pub fn groups<'a>(&self, payload: &'a Payload) -> Vec<Vec<&'a Member>> {
-        payload.inventory.groups(self.tables(payload).iter().map(|tables| &tables.desired))
     }
 
     /// Puts the lists that outlive an inventory into the order of the next one. A server that is new has nothing.
@@ -173,5 +154,61 @@ impl Extension {
             };
             *identities = to.members.iter().map(|member| of(member).or_else(|| of_shard(member))).collect();
         }
+    }
+}
+
+impl Record {
+    /// Each member's tables, in the order of the inventory (P-3).
+    pub fn tables(&self) -> Vec<MemberTables> {
+        self.payload.inventory.members.iter().map(|member| self.tables_of(&member.server_uuid)).collect()
+    }
+
+    /// One member's tables. A server that is no member is measured against the first member's (P-3).
+    pub fn tables_of(&self, server: &ServerUuid) -> MemberTables {
+        let Payload { inventory, predecessor, desired, .. } = &self.payload;
+        let first = || MemberTables { predecessor: predecessor.clone(), desired: desired.clone() };
+        self.extension.own(&inventory.members, server).cloned().unwrap_or_else(first)
+    }
+
+    /// The replica groups of the new table (P-1).
+    pub fn groups(&self) -> Vec<Vec<&Member>> {
+        self.payload.inventory.groups(self.tables().iter().map(|tables| &tables.desired))
+    }
+
+    /// The inventory, and the members that do not hold a placed table.
+    pub fn cluster(&self) -> Inventory {
+        self.extension.whole(&self.payload.inventory)
+    }
+
+    /// Binds each member of the inventory to its tables, in the one form that the record is read back in.
+    pub(crate) fn bind(&mut self, by_member: Vec<MemberTables>) {
+        if let Some(first) = by_member.first() {
+            self.payload.predecessor.clone_from(&first.predecessor);
+            self.payload.desired.clone_from(&first.desired);
+        }
+        let differ = by_member.windows(2).any(|pair| pair[0] != pair[1]);
+        self.extension.by_member = if differ { by_member } else { Vec::new() };
+    }
+
+    /// What outlives this operation, for the next one and its inventory.
+    pub(crate) fn inheritance(&self, inventory: &Inventory) -> Extension {
+        let mut inherited = Extension {
+            retained: self.generations(),
+            references: self.references_after(),
+            spans: self.spans(),
+            loads: self.extension.loads.clone(),
+            placement: self.extension.placement.clone(),
+            ..Extension::default()
+        };
+        inherited.realign(&self.payload.inventory, inventory);
+        inherited
+    }
+
+    /// Replaces the inventory, and with it every list that is in its order.
+    pub(crate) fn rebind(&mut self, inventory: Inventory, by_member: Vec<MemberTables>) {
+        self.extension.realign(&self.payload.inventory, &inventory);
+        self.payload.inventory_digest = inventory.digest();
+        self.payload.inventory = inventory;
+        self.bind(by_member);
     }
 }

@@ -8,7 +8,6 @@ mod checked;
 mod codec;
 pub(crate) mod effect;
 mod extension;
-mod full;
 mod partial;
 mod placed;
 mod placement;
@@ -39,7 +38,6 @@ pub use checked::{Approval, CheckKind, CheckOutcome, CheckResult, Checked};
 pub use codec::{RecordError, SCHEMA_VERSION};
 pub(crate) use extension::Load;
 pub use extension::{Extension, MemberTables, Retained};
-pub(crate) use full::{FullRecord, FullSlot};
 pub(crate) use partial::{Group, Mark, PartialStep};
 pub use partial::{Partial, Span, Twin};
 pub use placement::{Lost, Placement, Transition};
@@ -204,7 +202,7 @@ pub struct ErrorNote {
     pub code: String,
 }
 
-/// What the payload column holds. It serialises as the canonical JSON of its format.
+/// What the record says of every operation.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Payload {
     /// The stored format, from 1 to [`SCHEMA_VERSION`]. It is chosen when PREPARED is written, and later phases keep it.
@@ -260,8 +258,10 @@ pub struct Record {
     pub phase: Phase,
     /// Its dispatches so far.
     pub epoch: u64,
-    /// The rest.
+    /// What every operation has.
     pub payload: Payload,
+    /// What only some operations have.
+    pub extension: Extension,
 }
 
 /// A record with the version it was read at.
@@ -349,5 +349,21 @@ impl Record {
         // C-9: older ones keep the summary alone.
         recent.iter_mut().rev().skip(RECENT_RECEIPTS_MAX).for_each(|old| old.receipt = None);
         recent
+    }
+}
+
+#[cfg(test)]
+impl Record {
+    /// A record in PREPARED, from the corpus.
+    pub(crate) fn sample() -> Self {
+        let (_, text) = include_str!("../../tests/corpus/record/1-PREPARED").split_once('\n').unwrap();
+        Self {
+            operation: Digest::of_bytes(b"operation"),
+            fence: FenceToken::draw(&crate::types::identity::Random([5; 32])),
+            phase: Phase::Prepared,
+            epoch: 0,
+            payload: v1::read(text).unwrap(),
+            extension: Extension::default(),
+        }
     }
 }

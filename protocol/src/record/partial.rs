@@ -4,7 +4,7 @@
 //! other way round: the target stays, and the source is what the cleanup of section G drops.
 
 use super::retention::{is_candidate_name, is_retired_name};
-use super::{FullRecord, MemberTables, Payload, Record, RecordError, Retained};
+use super::{MemberTables, Payload, Record, RecordError, Retained};
 use crate::observation::generation::GenerationIdentity;
 use crate::types::canonical::Digest;
 use crate::types::identity::{Action, TableUuid};
@@ -156,7 +156,7 @@ impl Record {
     }
 }
 
-impl FullRecord {
+impl Record {
     /// Binds the target as the table that stays, and the source as the table to drop.
     pub(crate) fn turn(&mut self) {
         let turned = self.tables().into_iter().map(|own| match own.predecessor {

@@ -1,6 +1,6 @@
 //! V-4: what the rules of a record see of the members that do not hold its target.
 
-use super::{Extension, FullRecord, Placement};
+use super::{Extension, Placement, Record};
 use crate::observation::inventory::Inventory;
 use crate::observation::members::MembersAnswer;
 use crate::observation::others::Others;
@@ -20,7 +20,7 @@ impl Extension {
     }
 }
 
-impl FullRecord {
+impl Record {
     /// Turns the members' answer into the one that the record's rules judge. Nothing changes without a placement.
     pub(crate) fn narrow(&self, answer: &mut MembersAnswer) {
         let payload = &self.payload;

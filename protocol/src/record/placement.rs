@@ -3,7 +3,7 @@
 //! A placement changes only in a *transition*. Like a move, that is an operation which takes the record in phase COMMITTED,
 //! publishes nothing and ends in COMPLETED. Its statements go to single servers, so it has no dispatches.
 
-use super::{Extension, FullRecord, Record, RecordError};
+use super::{Record, RecordError};
 use crate::observation::inventory::{Inventory, Member};
 use crate::types::canonical::Digest;
 use crate::types::identity::ServerUuid;
@@ -97,12 +97,10 @@ impl Record {
     }
 
     /// The transition that holds this record, if one does.
-    pub fn open_transition<'a>(&self, extension: &'a Extension) -> Option<&'a Transition> {
-        extension.transition.as_deref().filter(|_| !self.phase.is_final())
+    pub fn open_transition(&self) -> Option<&Transition> {
+        self.extension.transition.as_deref().filter(|_| !self.phase.is_final())
     }
-}
 
-impl FullRecord {
     /// C-9: a transition is never also something else, and its statements only name the target's own tables.
     pub(super) fn check_transition(&self) -> Result<(), RecordError> {
         let Some(transition) = &self.extension.transition else { return Ok(()) };

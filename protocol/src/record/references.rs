@@ -3,7 +3,7 @@
 //! The child's record has the declarations. The parent's record lists the child, from the moment that an operation which
 //! declares a reference takes that record. So the list may name a child too many, and never lacks one.
 
-use super::{Extension, FullRecord, Record};
+use super::Record;
 use crate::sql::parse::TableName;
 use crate::types::canonical::Digest;
 use crate::types::phase::Phase;
@@ -79,18 +79,11 @@ impl References {
     }
 }
 
-impl FullRecord {
-    /// A declaration takes effect when its publication completes.
-    pub(crate) fn references_after(&self) -> References {
+impl Record {
+    /// The references that the next operation inherits. A declaration takes effect when its publication completes.
+    pub fn references_after(&self) -> References {
         let own = &self.extension.references;
         let standing = if self.phase == Phase::Completed { own.wanted() } else { &own.standing };
         References { standing: standing.to_vec(), children: own.children.clone(), ..References::default() }
-    }
-}
-
-impl Record {
-    /// The references that the next operation inherits.
-    pub fn references_after(&self, extension: &Extension) -> References {
-        FullRecord::of(self, extension).references_after()
     }
 }

@@ -4,7 +4,7 @@
 //! name of the chain, its *home*, is one that no statement uses as a source, so a table that has arrived there stays.
 
 use super::retention::is_retired_name;
-use super::{Extension, FullRecord, Record, RecordError};
+use super::{Extension, Record, RecordError};
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::identity::{Action, Names, REPAIR_INFIX};
 use crate::types::limits::REPAIR_STEPS_MAX;
@@ -222,9 +222,9 @@ pub(crate) fn used_guard(guard: &str) -> String {
     guard.replace(GUARD_INFIX, USED_GUARD_INFIX)
 }
 
-impl FullRecord {
+impl Record {
     /// Every name that the operation or its repair can have given or taken.
-    pub(crate) fn table_names(&self) -> Vec<String> {
+    pub fn table_names(&self) -> Vec<String> {
         let mut names = self.all_names();
         if let Some(repair) = &self.extension.repair {
             names.extend(repair.fresh_names().map(str::to_owned).chain(repair.guard_names()));
@@ -246,12 +246,5 @@ impl FullRecord {
         } else {
             Err(RecordError::Malformed("repair"))
         }
-    }
-}
-
-impl Record {
-    /// [`Self::all_names`], and those of the operation's repair.
-    pub fn names_with(&self, extension: &Extension) -> Vec<String> {
-        FullRecord::of(self, extension).table_names()
     }
 }

@@ -5,7 +5,7 @@
 //! generation has. The cleanup of section G does the rest.
 
 use super::repair::is_fresh_name;
-use super::{Ending, Extension, FullRecord, Record, RecordError, Retained};
+use super::{Ending, Extension, Record, RecordError, Retained};
 use crate::observation::generation::GenerationIdentity;
 use crate::types::canonical::Digest;
 use crate::types::identity::{Action, Names, RETIRED_INFIX};
@@ -95,11 +95,6 @@ impl Retained {
 }
 
 impl Record {
-    /// The generations that the target retains, oldest first.
-    pub fn generations(&self, extension: &Extension) -> Vec<Retained> {
-        FullRecord::of(self, extension).generations()
-    }
-
     /// Whether the operation publishes nothing: it expires or renames a retained generation, or is a transition (V-2).
     pub fn is_move(&self) -> bool {
         match self.payload.dispatches.first() {
@@ -114,9 +109,9 @@ impl Record {
     }
 
     /// The name under which this completed operation left its old table.
-    pub fn kept_as(&self, extension: &Extension) -> Option<&str> {
+    pub fn kept_as(&self) -> Option<&str> {
         let by_verdict = self.payload.verdicts.iter().any(|note| note.decision == "Committed");
-        let keeps = extension.retention.destination() != Destination::Dropped;
+        let keeps = self.extension.retention.destination() != Destination::Dropped;
         self.last_dispatch()
             .filter(|last| {
                 self.phase == Phase::Completed && keeps && !by_verdict && last.action == Action::Retire
@@ -155,13 +150,13 @@ pub(super) fn is_generation_name(names: &Names, name: &str) -> bool {
         || is_fresh_name(&names.target, name)
 }
 
-impl FullRecord {
+impl Record {
     /// The generations that the target retains, oldest first: those that this operation inherited, and its own once it has
     /// ended. Its own can be the fifth. The next operation is then the expiry of the first.
-    pub(crate) fn generations(&self) -> Vec<Retained> {
+    pub fn generations(&self) -> Vec<Retained> {
         let Retention { seconds, restores, moves } = &self.extension.retention;
         let mut all = self.extension.retained.clone();
-        let name = self.kept_as(&self.extension).map(str::to_owned);
+        let name = self.kept_as().map(str::to_owned);
         if let Some(moved) = moves.as_ref().filter(|_| self.phase.is_final()) {
             all.retain(|kept| kept.operation != moved.generation || name.is_some());
             if let Some((kept, name)) = all.iter_mut().find(|k| k.operation == moved.generation).zip(name) {

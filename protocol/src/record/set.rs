@@ -2,7 +2,7 @@
 //!
 //! Each attempt of a set takes its records anew. The first record holds both decisions, and the others point to it.
 
-use super::{Approval, Extension, FullRecord, Record, RecordError, VerdictNote};
+use super::{Approval, Record, RecordError, VerdictNote};
 use crate::sql::parse::TableName;
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::limits::{SET_SLOTS_MAX, VERDICTS_MAX};
@@ -106,11 +106,6 @@ impl Membership {
 }
 
 impl Record {
-    /// Whether a set holds this record. Only the set's decisions free it.
-    pub fn is_held_by_set(&self, extension: &Extension) -> bool {
-        FullRecord::of(self, extension).is_held_by_set()
-    }
-
     /// The target, with its database.
     pub(crate) fn target(&self) -> TableName {
         let names = &self.payload.names;
@@ -151,10 +146,9 @@ impl Record {
             verdicts.drain(..verdicts.len().saturating_sub(VERDICTS_MAX));
         }
     }
-}
 
-impl FullRecord {
-    pub(crate) fn is_held_by_set(&self) -> bool {
+    /// Whether a set holds this record. Only the set's decisions free it.
+    pub fn is_held_by_set(&self) -> bool {
         self.extension.set.is_some() && !self.phase.is_final()
     }
 

@@ -1,8 +1,6 @@
 //! C-9: how large a record may be, and how large it can become. Admission refuses a record that could outgrow its limit.
 
-use super::{
-    Dispatch, Ending, ErrorNote, Extension, Fence, FullRecord, Payload, Recent, Record, VerdictNote, v2,
-};
+use super::{Dispatch, Ending, ErrorNote, Fence, Payload, Recent, Record, VerdictNote, v2};
 use crate::observation::queue::{Binding, Receipt};
 use crate::sql::quoting::literal;
 use crate::types::canonical::Digest;
@@ -11,14 +9,6 @@ use crate::types::limits::{
     CLEANUP_EPOCHS_MAX, ENTRY_BYTES_MAX, ESCAPED_NAME_BYTES_MAX, FENCED_NAMES_MAX, RECENT_OPERATIONS_MAX,
     RECENT_RECEIPTS_MAX, RECORD_BYTES_MAX, RECORD_V2_BYTES_MAX, VERDICTS_MAX,
 };
-
-impl Record {
-    /// C-9: the payload's size when every list is full, for admission. Format 2 comes close to `max_query_size`, so its
-    /// payload is measured as the SQL statement quotes it.
-    pub fn worst_case_bytes(&self) -> usize {
-        FullRecord::of(self, &Extension::default()).worst_case_bytes()
-    }
-}
 
 pub(super) fn statement_bytes(payload: &str) -> usize {
     literal(payload).len()
@@ -30,7 +20,7 @@ pub(super) fn widest_name() -> String {
 }
 
 /// The payload with every list at its limit and every entry at its widest.
-pub(super) fn with_full_lists(payload: &Payload, operation: Digest) -> Payload {
+fn with_full_lists(payload: &Payload, operation: Digest) -> Payload {
     let mut full = payload.clone();
     let codes = payload.inventory.members.iter().map(|m| (m.server_uuid.clone(), u32::MAX)).collect();
     let receipt = Receipt::of(codes);
@@ -85,7 +75,7 @@ pub(super) fn with_full_lists(payload: &Payload, operation: Digest) -> Payload {
     full
 }
 
-impl FullRecord {
+impl Record {
     /// Format 1 has no place for an extension.
     pub(crate) fn can_store(&self) -> bool {
         self.payload.schema == v2::SCHEMA || self.extension.is_empty()
@@ -96,15 +86,21 @@ impl FullRecord {
         if self.payload.schema == v2::SCHEMA { RECORD_V2_BYTES_MAX } else { RECORD_BYTES_MAX }
     }
 
-    pub(crate) fn worst_case_bytes(&self) -> usize {
-        let full = with_full_lists(&self.payload, self.operation);
+    pub(super) fn with_full_lists(&self) -> Self {
+        Self { payload: with_full_lists(&self.payload, self.operation), ..self.clone() }
+    }
+
+    /// C-9: the payload's size when every list is full, for admission. Format 2 comes close to `max_query_size`, so its
+    /// payload is measured as the SQL statement quotes it.
+    pub fn worst_case_bytes(&self) -> usize {
+        let full = self.with_full_lists();
         // A struct of strings, numbers and lists always serialises.
-        if full.schema == v2::SCHEMA {
-            let stored = v2::Stored::of(full, &self.extension).with_most_retained(&widest_name());
+        if full.payload.schema == v2::SCHEMA {
+            let stored = v2::Stored::of(full).with_most_retained(&widest_name());
             let room = self.extension.partial.as_ref().map_or(0, |partial| partial.room(&self.payload));
             statement_bytes(&serde_json::to_string(&stored).unwrap_or_default()) + room
         } else {
-            serde_json::to_string(&full).unwrap_or_default().len()
+            super::v1::write(&full.payload).len()
         }
     }
 }

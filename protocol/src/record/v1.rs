@@ -15,7 +15,7 @@ pub(crate) const SCHEMA: u32 = 1;
 /// The JSON layout. It has one old and one new generation for all members.
 #[derive(Serialize, Deserialize)]
 #[serde(remote = "Payload", rename_all = "camelCase", deny_unknown_fields)]
-pub(super) struct Stored {
+struct Stored {
     schema: u32,
     owner: Owner,
     root: RootId,
@@ -44,4 +44,11 @@ pub(super) fn read(text: &str) -> serde_json::Result<Payload> {
     let mut json = serde_json::Deserializer::from_str(text);
     let payload = Stored::deserialize(&mut json)?;
     json.end().map(|()| payload)
+}
+
+pub(super) fn write(payload: &Payload) -> String {
+    #[derive(Serialize)]
+    struct Written<'a>(#[serde(with = "Stored")] &'a Payload);
+    // A struct of strings, numbers and lists always serialises.
+    serde_json::to_string(&Written(payload)).unwrap_or_default()
 }

@@ -4,8 +4,8 @@
 //! so a row that has any is not converted. The reader gets [`RecordError::UnknownVersion`], and the row stays as it is.
 
 use super::{
-    Checked, Dispatch, ErrorNote, Extension, Fence, MemberTables, Owner, Payload, Recent, RecordError,
-    Repair, Retention, VerdictNote,
+    Checked, Dispatch, ErrorNote, Extension, Fence, MemberTables, Owner, Payload, Recent, Record,
+    RecordError, Repair, Retention, VerdictNote,
 };
 use crate::observation::database::ReplicatedDatabase;
 use crate::observation::generation::GenerationIdentity;
@@ -20,7 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The value of `schema` in this format.
 pub(crate) const SCHEMA: u32 = 2;
 
-pub(super) const NEEDS_NEWER_OPERATOR: RecordError = RecordError::UnknownVersion(SCHEMA as u64);
+const NEEDS_NEWER_OPERATOR: RecordError = RecordError::UnknownVersion(SCHEMA as u64);
 
 /// A position in [`Stored::generations`].
 type GenerationIndex = usize;
@@ -145,8 +145,8 @@ struct Retained {
 }
 
 impl Stored {
-    pub(super) fn of(payload: Payload, extension: &Extension) -> Self {
-        let mut by_member = extension.by_member.clone();
+    pub(super) fn of(Record { payload, extension, .. }: Record) -> Self {
+        let mut by_member = extension.by_member;
         if by_member.is_empty() {
             let same = MemberTables { predecessor: payload.predecessor, desired: payload.desired };
             by_member = vec![same; payload.inventory.members.len()];
@@ -177,14 +177,14 @@ impl Stored {
             plan_digest: payload.plan_digest,
             inventory_digest: payload.inventory_digest,
             inventory: payload.inventory,
-            others: extension.others.clone(),
-            database: extension.database.clone(),
+            others: extension.others,
+            database: extension.database,
             generations,
             predecessor,
             desired,
             steps: payload.dispatches.into_iter().map(Step::from).collect(),
             retained,
-            retention: extension.retention.clone(),
+            retention: extension.retention,
             fenced: payload.fenced,
             recent: payload.recent,
             verdicts: payload.verdicts,
@@ -193,17 +193,17 @@ impl Stored {
             updated_ms: payload.updated_ms,
             error: payload.error,
             receipt: payload.receipt,
-            checked: extension.checked.clone(),
-            set: extension.set.clone(),
-            repair: extension.repair.clone(),
-            placement: extension.placement.clone(),
-            transition: extension.transition.clone(),
-            references: extension.references.clone(),
-            partial: extension.partial.clone(),
-            spans: extension.spans.clone(),
-            absent: extension.absent.clone(),
-            rebuild: extension.rebuild.clone(),
-            loads: extension.loads.clone(),
+            checked: extension.checked,
+            set: extension.set,
+            repair: extension.repair,
+            placement: extension.placement,
+            transition: extension.transition,
+            references: extension.references,
+            partial: extension.partial,
+            spans: extension.spans,
+            absent: extension.absent,
+            rebuild: extension.rebuild,
+            loads: extension.loads,
             unknown: UnknownFields::new(),
         }
     }
@@ -372,15 +372,15 @@ fn intern(generations: &mut Vec<GenerationIdentity>, generation: &GenerationIden
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::record::size::{statement_bytes, widest_name, with_full_lists};
+    use crate::record::size::{statement_bytes, widest_name};
     use crate::types::identity::ServerUuid;
     use crate::types::limits::{MEMBERS_MAX, RECORD_V2_BYTES_MAX};
 
     // proves: C-9
     #[test]
     fn a_generation_of_its_own_on_each_of_64_members_fits_the_limit() {
-        let (_, text) = include_str!("../../tests/corpus/record/1-PREPARED").split_once('\n').unwrap();
-        let mut payload: Payload = serde_json::from_str(text).unwrap();
+        let mut record = Record::sample();
+        let payload = &mut record.payload;
         let member = |n: usize| {
             let mut member = payload.inventory.members[0].clone();
             member.host = format!("chi-analytics-main-{n}-0.clickhouse.svc.cluster.local");
@@ -389,8 +389,8 @@ mod tests {
         };
         payload.inventory.members = (0..MEMBERS_MAX).map(member).collect();
         payload.desired.zookeeper_path = format!("/clickhouse/tables/{}", "p".repeat(100));
-        let mut stored = Stored::of(with_full_lists(&payload, payload.plan_digest), &Extension::default());
-        stored.generations = vec![payload.desired; 2 * MEMBERS_MAX];
+        let mut stored = Stored::of(record.with_full_lists());
+        stored.generations = vec![record.payload.desired; 2 * MEMBERS_MAX];
         stored.predecessor = (0..MEMBERS_MAX).map(Some).collect();
         stored.desired = (MEMBERS_MAX..2 * MEMBERS_MAX).collect();
 

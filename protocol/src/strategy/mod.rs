@@ -10,7 +10,7 @@ pub mod planned;
 pub(crate) mod repair;
 
 pub(crate) use exchange::{
-    begin, cleanup_health::unfit as cleanup_findings, evidence, statement, step::decide,
+    begin, cleanup_health::unfit as cleanup_findings, evidence, statement, step::step,
 };
 
 use crate::sql::parse::Statement;

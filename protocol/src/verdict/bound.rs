@@ -6,8 +6,8 @@ use crate::observation::generation::{GenerationIdentity, TableFact};
 use crate::observation::inventory::{Inventory, Member};
 use crate::observation::members::MembersAnswer;
 use crate::observation::queue::QueueRow;
-use crate::record::{FullRecord, MemberTables, Record};
-use crate::strategy::exchange::replica::{MemberState, member_states};
+use crate::record::{MemberTables, Record};
+use crate::strategy::exchange::replica::{MemberState, observe};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -39,7 +39,7 @@ pub fn named_inventory(wanted: &Digest, now: &Result<Inventory, Finding>) -> Res
 }
 
 /// J-4: replaces the inventory and what follows from it, nothing else.
-pub(super) fn rebound(afresh: &Inspection, wanted: &Digest) -> Result<FullRecord, Finding> {
+pub(super) fn rebound(afresh: &Inspection, wanted: &Digest) -> Result<Record, Finding> {
     let record = &afresh.slot.record;
     let inventory = named_inventory(wanted, &afresh.inventory)?;
     if inventory == record.cluster() {
@@ -90,7 +90,7 @@ fn holders_only(cluster: Inventory, afresh: &Inspection) -> Result<(Inventory, I
 /// it has, or else the first. It is never bound to an old table that the record does not know.
 fn inherited(afresh: &Inspection, now: &Inventory, member: &Member) -> MemberTables {
     let payload = &afresh.slot.record.payload;
-    let of = |member: &Member| afresh.slot.record.extension.tables_of(payload, &member.server_uuid);
+    let of = |member: &Member| afresh.slot.record.tables_of(&member.server_uuid);
     if payload.inventory.by_uuid(&member.server_uuid).is_some() {
         return of(member);
     }
@@ -133,7 +133,7 @@ fn in_new_shard(afresh: &Inspection, member: &Member) -> Option<MemberTables> {
         return Some(MemberTables { predecessor, desired: target? });
     }
     let has_only_target = its.tables.values().filter(|fact| **fact != TableFact::Absent).count() == 1;
-    let states = member_states(record, &afresh.members).0;
+    let states = observe(record, &afresh.members).0;
     let stays = |server: &_| afresh.members.members.iter().any(|its| its.server_uuid == *server);
     let have_swapped = states.iter().all(|(server, state)| state.is_published() || !stays(server));
     match target {
@@ -176,9 +176,9 @@ fn keep_host_sets(next: &mut Record, inventory: &Inventory, rows: &[QueueRow]) {
 
 /// No member of the new inventory may be UNKNOWN or UNOBSERVED. A final operation says nothing about tables any more; and how
 /// they are printed is for J-5, which needs the new inventory first.
-fn no_member_is_unclear(afresh: &Inspection, next: &FullRecord) -> Result<(), Finding> {
+fn no_member_is_unclear(afresh: &Inspection, next: &Record) -> Result<(), Finding> {
     let printed = as_printed(next, &afresh.members);
-    let (states, drift) = member_states(printed.as_ref().unwrap_or(next), &afresh.members);
+    let (states, drift) = observe(printed.as_ref().unwrap_or(next), &afresh.members);
     if let Some(drift) = drift {
         return Err(refuse(Rule::J4, drift.0));
     }
@@ -206,11 +206,11 @@ fn no_member_is_unclear(afresh: &Inspection, next: &FullRecord) -> Result<(), Fi
 }
 
 /// J-5.
-pub(super) fn rebaselined(afresh: &Inspection) -> Result<FullRecord, Finding> {
+pub(super) fn rebaselined(afresh: &Inspection) -> Result<Record, Finding> {
     complete(afresh)?;
     let record = &afresh.slot.record;
     let next = as_printed(record, &afresh.members)?;
-    let states = member_states(&next, &afresh.members).0;
+    let states = observe(&next, &afresh.members).0;
     if next == *record || states.values().any(|s| matches!(s, MemberState::Unknown(_))) {
         return Err(refuse(
             Rule::J5,
@@ -221,7 +221,7 @@ pub(super) fn rebaselined(afresh: &Inspection) -> Result<FullRecord, Finding> {
 }
 
 /// The record with the digests that the same tables have now. Members that were bound to one identity must still agree on it.
-fn as_printed(record: &FullRecord, answer: &MembersAnswer) -> Result<FullRecord, Finding> {
+fn as_printed(record: &Record, answer: &MembersAnswer) -> Result<Record, Finding> {
     let bound = record.tables();
     let printed = |recorded: &GenerationIdentity| {
         let members = record.payload.inventory.members.iter().zip(&bound);

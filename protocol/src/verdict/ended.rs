@@ -4,16 +4,16 @@ use super::{Inspection, complete, refuse};
 use crate::observation::generation::{GenerationIdentity, TableFact};
 use crate::observation::inventory::{Inventory, Member};
 use crate::observation::queue::{HostResult, QueueRow, QueueView, host_result};
-use crate::record::{Dispatch, Fence, FullRecord, MemberTables, Record};
+use crate::record::{Dispatch, Fence, MemberTables, Record};
 use crate::strategy::dispatches::fold_older;
-use crate::strategy::exchange::replica::{MemberState, member_states};
+use crate::strategy::exchange::replica::{MemberState, observe};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::phase::Phase;
 use crate::types::rule::Rule;
 
 /// J-2 (m).
-pub(super) fn ended(afresh: &Inspection, to: Phase) -> Result<FullRecord, Finding> {
+pub(super) fn ended(afresh: &Inspection, to: Phase) -> Result<Record, Finding> {
     // The table lets a verdict keep a final phase (J-3..J-5); this decision is not about those.
     if afresh.slot.record.phase.is_final() {
         return Err(refuse(Rule::J2, "the operation has already ended; there is nothing to decide"));
@@ -68,10 +68,10 @@ fn absorb_receipts(next: &mut Record, afresh: &Inspection) {
 }
 
 /// The exception of J-2: one entry, terminal on every member, everything pending, no repair: nothing can be late.
-fn nothing_moved(afresh: &Inspection, absorbed: &FullRecord) -> bool {
+fn nothing_moved(afresh: &Inspection, absorbed: &Record) -> bool {
     let record = &afresh.slot.record;
     let accounted = absorbed.last_dispatch().is_some_and(Dispatch::is_accounted);
-    let (states, drift) = member_states(record, &afresh.members);
+    let (states, drift) = observe(record, &afresh.members);
     record.phase.is_dispatched()
         && record.extension.repair.is_none()
         && accounted
@@ -161,7 +161,7 @@ fn has_other_tables(afresh: &Inspection) -> bool {
 }
 
 /// J-3.
-pub(super) fn cleared(afresh: &Inspection, name: &str) -> Result<FullRecord, Finding> {
+pub(super) fn cleared(afresh: &Inspection, name: &str) -> Result<Record, Finding> {
     let record = &afresh.slot.record;
     if !record.phase.is_final() {
         return Err(refuse(Rule::J3, "the operation in the Keeper record has not ended; end it first"));

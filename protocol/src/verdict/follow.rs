@@ -6,7 +6,7 @@ use super::{Decision, Inspection, OPERATOR_UID, Verdict};
 use crate::authority::control_table::FacadeBinding;
 use crate::authority::{Mutation, Now};
 use crate::observation::inventory::{Inventory, Member};
-use crate::record::{Extension, FullRecord, RawRow, Record, VersionedRow};
+use crate::record::{RawRow, Record, VersionedRow};
 use crate::types::canonical::Digest;
 use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
@@ -123,20 +123,18 @@ fn needs_verdict(why: &str) -> Finding {
 }
 
 /// Whether the record cannot end, or lose its fences, until it has this inventory. A transition follows the cluster by itself.
-pub fn is_behind(record: &Record, extension: &Extension, inventory: &Inventory) -> bool {
+pub fn is_behind(record: &Record, inventory: &Inventory) -> bool {
     let is_open = !record.phase.is_final() || !record.fences().is_empty();
-    is_open
-        && record.open_transition(extension).is_none()
-        && extension.whole(&record.payload.inventory) != *inventory
+    is_open && record.open_transition().is_none() && record.cluster() != *inventory
 }
 
 /// The record as a `Rebound` verdict would leave it. `bound` is the inventory that the control table is bound to.
-pub(crate) fn rebound(afresh: &Inspection, bound: &Inventory, now: Now) -> Result<FullRecord, Finding> {
+pub(crate) fn rebound(afresh: &Inspection, bound: &Inventory, now: Now) -> Result<Record, Finding> {
     let record = &afresh.slot.record;
     if record.phase == Phase::Prepared && record.extension.set.is_none() {
         return Err(Rule::X2.waits(ErrorCode::IncompleteInventory, "the publication will be admitted again"));
     }
     let (uid, decision) = (OPERATOR_UID.to_owned(), Decision::Rebound(bound.digest()));
     let verdict = Verdict { uid, operation: record.operation, decision, evidence: afresh.digest() };
-    super::apply(&verdict, afresh, now)
+    super::judge(&verdict, afresh, now)
 }

@@ -18,7 +18,7 @@ use crate::authority::Now;
 use crate::observation::inventory::Inventory;
 use crate::observation::members::MembersAnswer;
 use crate::observation::queue::QueueRow;
-use crate::record::{Ending, Extension, FullRecord, FullSlot, Record, Slot, VerdictNote};
+use crate::record::{Ending, Record, Slot, VerdictNote};
 use crate::strategy::exchange::replica::{MemberState, observe};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
@@ -69,7 +69,7 @@ pub struct Verdict {
 
 /// Everything read afresh for one verdict.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct Afresh {
+pub struct Inspection {
     /// The slot.
     pub slot: Slot,
     /// Queue rows of [`evidence::tokens`]; none = unreadable.
@@ -84,65 +84,15 @@ pub struct Afresh {
     pub deadlines_past: bool,
 }
 
-impl Afresh {
+impl Inspection {
     /// J-1.
     pub fn digest(&self) -> Digest {
         evidence::digest(&self.slot, evidence::queue_digest(self.rows.as_deref()), &self.members)
     }
 }
 
-/// [`Afresh`], with the whole record.
-#[derive(Debug, Clone)]
-pub(crate) struct Inspection {
-    pub(crate) slot: FullSlot,
-    pub(crate) rows: Option<Vec<QueueRow>>,
-    pub(crate) members: MembersAnswer,
-    pub(crate) inventory: Result<Inventory, Finding>,
-    pub(crate) running: Option<bool>,
-    pub(crate) deadlines_past: bool,
-}
-
-impl Inspection {
-    pub(crate) fn of(afresh: &Afresh, extension: &Extension) -> Self {
-        let Afresh { slot, rows, members, inventory, running, deadlines_past } = afresh.clone();
-        let slot = FullSlot { record: FullRecord::of(&slot.record, extension), version: slot.version };
-        Self { slot, rows, members, inventory, running, deadlines_past }
-    }
-
-    pub(crate) fn split(self) -> (Afresh, Extension) {
-        let Self { slot, rows, members, inventory, running, deadlines_past } = self;
-        let (slot, extension) = slot.split();
-        (Afresh { slot, rows, members, inventory, running, deadlines_past }, extension)
-    }
-
-    pub(crate) fn digest(&self) -> Digest {
-        evidence::digest(&self.slot.base(), evidence::queue_digest(self.rows.as_deref()), &self.members)
-    }
-}
-
-/// [`judge_extended`] for a record without an extension.
-///
-/// # Errors
-/// The finding, also when the new record would need an extension.
-pub fn judge(verdict: &Verdict, afresh: &Afresh, now: Now) -> Result<Record, Finding> {
-    let (record, extension) = judge_extended(verdict, afresh, &Extension::default(), now)?;
-    if extension.is_empty() { Ok(record) } else { Err(cannot_store()) }
-}
-
 /// J-1..J-5: the record to store, or why the verdict is refused. A `Wait` finding may pass by itself.
-///
-/// # Errors
-/// The finding.
-pub fn judge_extended(
-    verdict: &Verdict,
-    afresh: &Afresh,
-    extension: &Extension,
-    now: Now,
-) -> Result<(Record, Extension), Finding> {
-    apply(verdict, &Inspection::of(afresh, extension), now).map(|next| (next.base, next.extension))
-}
-
-pub(crate) fn apply(verdict: &Verdict, afresh: &Inspection, now: Now) -> Result<FullRecord, Finding> {
+pub fn judge(verdict: &Verdict, afresh: &Inspection, now: Now) -> Result<Record, Finding> {
     let record = &afresh.slot.record;
     if record.open_transition().is_some() {
         let message = "a change of placement holds the Keeper record; edit or delete its TablePlacement, or use PlacementFinalized or a Rebound without a target";
@@ -151,7 +101,7 @@ pub(crate) fn apply(verdict: &Verdict, afresh: &Inspection, now: Now) -> Result<
     is_current(verdict.operation, verdict.evidence, afresh)?;
     let mut next = match &verdict.decision {
         Decision::Committed | Decision::NotApplied if record.phase == Phase::Prepared => {
-            record.changed_to(prepared(record, &verdict.decision)?)
+            prepared(record, &verdict.decision)?
         }
         // T-4: the partitions are in the target, which is the table that stays.
         Decision::Committed if record.is_partial() && record.phase.is_dispatched() => {
@@ -194,7 +144,7 @@ pub(crate) fn is_current(operation: Digest, evidence: Digest, afresh: &Inspectio
 }
 
 /// The record with the note of a verdict that takes effect.
-fn noted(mut next: FullRecord, uid: &str, decision: &str, evidence: Digest, now: Now) -> FullRecord {
+fn noted(mut next: Record, uid: &str, decision: &str, evidence: Digest, now: Now) -> Record {
     next.payload.updated_ms = now.wall_ms;
     next.payload.error = None;
     let note =

@@ -1,10 +1,10 @@
 //! the verdicts `Finish` and `Revert`. They store a direction; a pass over the operation then sends the statements.
 
-use super::{Afresh, Inspection, is_current, noted};
+use super::{Inspection, is_current, noted};
 use crate::authority::Now;
 use crate::observation::inventory::Member;
 use crate::observation::queue::QueueView;
-use crate::record::{Direction, Extension, FullRecord, Orderer};
+use crate::record::{Direction, Orderer, Record};
 use crate::sql::local::Local;
 use crate::sql::parse::{Ddl, Statement};
 use crate::strategy::repair::{Holding, holdings, is_ordered_by_set, order, refuse, rehearse};
@@ -56,8 +56,7 @@ pub struct Plan {
 ///
 /// # Errors
 /// Why it would be refused, or would wait.
-pub fn plan(afresh: &Afresh, extension: &Extension, direction: Direction) -> Result<Plan, Finding> {
-    let afresh = &Inspection::of(afresh, extension);
+pub fn plan(afresh: &Inspection, direction: Direction) -> Result<Plan, Finding> {
     let whole_set = direction == Direction::Revert && afresh.slot.record.is_held_by_set();
     if whole_set && (afresh.slot.record.phase == Phase::Prepared || afresh.slot.record.is_partial()) {
         return Ok(Plan { statements: Vec::new(), cleanup: Vec::new(), kept_as: None, whole_set });
@@ -69,7 +68,7 @@ pub fn plan(afresh: &Afresh, extension: &Extension, direction: Direction) -> Res
 ///
 /// # Errors
 /// Why the verdict is refused. A `Wait` finding may pass by itself.
-pub(crate) fn judge(verdict: &RepairVerdict, afresh: &Inspection, now: Now) -> Result<FullRecord, Finding> {
+pub(crate) fn judge(verdict: &RepairVerdict, afresh: &Inspection, now: Now) -> Result<Record, Finding> {
     is_current(verdict.operation, verdict.evidence, afresh)?;
     let (record, _) = ordered(afresh, verdict.direction, now)?;
     Ok(noted(record, &verdict.uid, verdict.direction.as_str(), verdict.evidence, now))
@@ -82,7 +81,7 @@ pub(crate) fn held(afresh: &Inspection) -> Result<Vec<Holding>, Finding> {
     holdings(record, &evidence, &afresh.members)
 }
 
-fn ordered(afresh: &Inspection, direction: Direction, now: Now) -> Result<(FullRecord, Plan), Finding> {
+fn ordered(afresh: &Inspection, direction: Direction, now: Now) -> Result<(Record, Plan), Finding> {
     // S-4: a further verdict gives a set's revert new attempts. It stays the set's, so that nobody turns it around.
     let by = if is_ordered_by_set(&afresh.slot.record) { Orderer::Set } else { Orderer::Verdict };
     let record = order(&afresh.slot.record, direction, by, afresh.digest(), now)?;
@@ -124,7 +123,7 @@ fn has_stopped(afresh: &Inspection) -> Result<(), Finding> {
 }
 
 /// G-3, R-5.
-fn cleanup(record: &FullRecord) -> Vec<(Action, Statement)> {
+fn cleanup(record: &Record) -> Vec<(Action, Statement)> {
     let names = &record.payload.names;
     let mut all = planned_statements(names, record.payload.predecessor.is_some());
     let keeps = record.extension.retention.seconds.is_some();

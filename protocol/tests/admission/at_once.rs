@@ -6,7 +6,6 @@ use crate::support::fake_catalog::{FakeCatalog, catalog_port};
 use crate::support::ports::Worker;
 use crate::support::world::World;
 use futures::executor::block_on;
-use publication_protocol::admission::Terms;
 use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::driver::ports::{Beside, FirstReads};
 use publication_protocol::driver::publisher::{Ports, Request, reconcile};
@@ -64,7 +63,6 @@ fn only_reads_in_order_refuse_a_count_or_come_before_the_statement() {
         let request = Request {
             object: &ObjectState::default(),
             intent: build::intent(),
-            terms: Terms::default(),
             inputs_digest: String::new(),
         };
         let report = block_on(reconcile(request, &mut Tracker::default(), &ports, || None, |_| {})).report;

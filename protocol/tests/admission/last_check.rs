@@ -3,6 +3,7 @@
 
 use crate::admission::tables::Change;
 use crate::support::build::{CANDIDATE, NEW, OLD, TARGET, admissible, answer, fact, record_in};
+use publication_protocol::admission::Terms;
 use publication_protocol::admission::revalidation::{Revalidation, revalidate};
 use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::types::phase::Phase;
@@ -14,7 +15,7 @@ fn right_before_the_dispatch_everything_must_hold_as_bound() {
     let again = |change: Change| {
         let mut answer = admissible(2);
         change(&mut answer);
-        revalidate(&record, false, &answer)
+        revalidate(&record, false, &Terms::default(), &answer)
     };
     assert_eq!(again(|_| {}), Revalidation::Holds);
     let changed: [(Change, &str); 5] = [

@@ -9,6 +9,7 @@ use futures::executor::block_on;
 use publication_protocol::admission::Terms;
 use publication_protocol::admission::age::{Creation, Creations};
 use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
+use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::publisher::{Ports, Request, reconcile};
 use publication_protocol::driver::{End, ObjectState, Report, Tracker};
 use publication_protocol::observation::failure::ReadFailure;
@@ -52,8 +53,7 @@ fn pass(world: &World, refuses: bool, creations: impl Fn() -> Creations + Sync) 
     terms.refuses_stale = refuses;
     let request = Request {
         object: &ObjectState::default(),
-        intent: build::intent(),
-        terms,
+        intent: Intent { terms, ..build::intent() },
         inputs_digest: String::new(),
     };
     block_on(reconcile(request, &mut Tracker::default(), &ports, || None, |_| {})).report

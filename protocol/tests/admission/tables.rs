@@ -4,11 +4,13 @@
 use crate::support::build::{
     CANDIDATE, NEW, OLD, TARGET, admissible, fact, generation, healthy, inventory, names, record_in, server,
 };
+use publication_protocol::admission::Terms;
 use publication_protocol::admission::revalidation::{Revalidation, revalidate};
-use publication_protocol::admission::{Bound, admit, unhealthy};
+use publication_protocol::admission::{Admitted, admit, unhealthy};
 use publication_protocol::observation::failure::{ReadFailure, Silence};
 use publication_protocol::observation::generation::{NotAGeneration, TableFact};
 use publication_protocol::observation::members::{Health, MembersAnswer};
+use publication_protocol::record::MemberTables;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::{Finding, Severity};
 use publication_protocol::types::identity::{RowExpectation, TableUuid};
@@ -17,10 +19,10 @@ use publication_protocol::types::remedies::{CANDIDATE_DIFFERS, TARGET_DIFFERS};
 
 pub type Change = fn(&mut MembersAnswer);
 
-fn judged(change: Change) -> Result<Bound, Vec<Finding>> {
+fn judged(change: Change) -> Result<Admitted, Vec<Finding>> {
     let mut answer = admissible(2);
     change(&mut answer);
-    admit(&names(), RowExpectation::Exact(10), false, &answer)
+    admit(&names(), RowExpectation::Exact(10), false, &Terms::default(), &answer)
 }
 
 fn found(change: Change) -> Finding {
@@ -47,13 +49,8 @@ fn refused(cases: &[(Change, ErrorCode, &'static str, Severity, &[&str])]) {
 #[test]
 fn what_is_admitted_is_bound() {
     let bound = judged(|_| {}).expect("admitted");
-    let expected = Bound {
-        inventory: inventory(2),
-        predecessor: Some(generation(OLD)),
-        desired: generation(NEW),
-        row_count: 10,
-    };
-    assert_eq!(bound, expected);
+    let tables = MemberTables { predecessor: Some(generation(OLD)), desired: generation(NEW) };
+    assert_eq!(Some(bound), Admitted::of(inventory(2), vec![tables; 2], 10));
     let absent = judged(|a| {
         a.members.iter_mut().for_each(|m| {
             m.tables.insert(TARGET.into(), TableFact::Absent);
@@ -74,11 +71,10 @@ fn what_is_admitted_is_bound() {
 // proves: B-7
 #[test]
 fn a_target_that_was_altered_after_it_was_copied_is_refused() {
-    use publication_protocol::admission::{Terms, admit_with};
     let admitted = |digest: String| {
         let mut terms = Terms::default();
         terms.copied_from = Some(digest);
-        admit_with(&names(), RowExpectation::Exact(10), false, &terms, &admissible(2))
+        admit(&names(), RowExpectation::Exact(10), false, &terms, &admissible(2))
     };
     assert!(admitted(generation(OLD).schema_digest.to_string()).is_ok());
     let finding = admitted("0".repeat(64)).expect_err("not admitted").remove(0);
@@ -141,7 +137,7 @@ fn wrong_topologies_k07_k08() {
     let declared = |change: Change| {
         let mut answer = admissible(2);
         change(&mut answer);
-        admit(&names(), RowExpectation::Exact(10), true, &answer).is_ok()
+        admit(&names(), RowExpectation::Exact(10), true, &Terms::default(), &answer).is_ok()
     };
     assert!(declared(lacking) && !declared(off));
 }
@@ -183,7 +179,8 @@ fn partial_duplicate_and_failed_answers_are_no_evidence_k09() {
     ] {
         let mut answer = admissible(2);
         answer.failures.push(("h2:9000".into(), failure));
-        let findings = admit(&names(), RowExpectation::Exact(10), false, &answer).expect_err("failed");
+        let findings = admit(&names(), RowExpectation::Exact(10), false, &Terms::default(), &answer)
+            .expect_err("failed");
         assert_eq!((findings[0].code, findings[0].severity), (code, severity), "{failure:?}");
         assert!(findings[0].message.contains("h2:9000"));
     }
@@ -202,7 +199,8 @@ fn wrong_objects_k18() {
     for engine in ["Shared", "Ordinary", "Lazy"] {
         let mut answer = admissible(2);
         answer.members[1].database_engine = Some(engine.into());
-        let findings = admit(&names(), RowExpectation::Exact(10), false, &answer).expect_err(engine);
+        let findings =
+            admit(&names(), RowExpectation::Exact(10), false, &Terms::default(), &answer).expect_err(engine);
         assert_eq!((findings[0].code, findings[0].rule), (TargetInvalid, "B-3"));
         assert!(findings[0].message.contains(h2) && findings[0].message.contains(engine));
     }
@@ -213,7 +211,8 @@ fn wrong_objects_k18() {
             answer.members[1]
                 .tables
                 .insert(name.into(), TableFact::Other(NotAGeneration::Engine(kind.into())));
-            let findings = admit(&names(), RowExpectation::Exact(10), false, &answer).expect_err(kind);
+            let findings = admit(&names(), RowExpectation::Exact(10), false, &Terms::default(), &answer)
+                .expect_err(kind);
             assert_eq!((findings[0].code, findings[0].rule), (code, "B-7"));
             assert!(findings[0].message.contains(h2) && findings[0].message.contains(kind));
         }
@@ -258,7 +257,10 @@ fn mixed_and_colliding_generations_k04_k27() {
     for name in [TARGET, CANDIDATE] {
         let mut answer = admissible(2);
         another_uuid(&mut answer, name);
-        assert!(admit(&names(), RowExpectation::Exact(10), false, &answer).is_ok(), "{name}");
+        assert!(
+            admit(&names(), RowExpectation::Exact(10), false, &Terms::default(), &answer).is_ok(),
+            "{name}"
+        );
     }
     let mixed: Change = |a| {
         a.members[1].tables.insert(CANDIDATE.into(), fact(7, 2));
@@ -327,7 +329,8 @@ fn every_field_of_an_unhealthy_candidate_is_named_k25() {
     for (spoil, field) in cases {
         let mut answer = admissible(2);
         spoil(answer.members[1].health.as_mut().expect("health"));
-        let findings = admit(&names(), RowExpectation::Exact(10), false, &answer).expect_err(field);
+        let findings =
+            admit(&names(), RowExpectation::Exact(10), false, &Terms::default(), &answer).expect_err(field);
         let [finding] = findings.as_slice() else { panic!("{findings:?}") };
         assert_eq!((finding.code, finding.severity), (ErrorCode::CandidateNotConverged, Severity::Wait));
         assert!(
@@ -350,7 +353,9 @@ fn a_replica_outside_of_the_cluster_is_preflights_matter_and_releases_at_d1() {
     assert!(judged(dead).is_ok());
     let mut answer = admissible(2);
     extra(&mut answer);
-    let Revalidation::Changed(finding) = revalidate(&record_in(Phase::Prepared, 2), false, &answer) else {
+    let Revalidation::Changed(finding) =
+        revalidate(&record_in(Phase::Prepared, 2), false, &Terms::default(), &answer)
+    else {
         panic!("not released")
     };
     assert_eq!(finding.code, ErrorCode::CandidateInvalid);
@@ -375,7 +380,7 @@ fn rows_must_be_counted_everywhere_and_meet_the_expectation() {
         let mut answer = admissible(2);
         answer.members.iter_mut().zip(counts).for_each(|(m, count)| m.count = Some(count));
         let rows = RowExpectation::Between { min: 5, max: Some(10) };
-        admit(&names(), rows, false, &answer).map(|b| b.row_count).map_err(|f| f[0].code)
+        admit(&names(), rows, false, &Terms::default(), &answer).map(|b| b.row_count).map_err(|f| f[0].code)
     };
     assert_eq!(between([5, 5]), Ok(5));
     assert_eq!(between([5, 6]), Err(ErrorCode::CandidateNotConverged));

@@ -52,8 +52,7 @@ fn publish(world: &World, candidate: &str, terms: &Terms, writes: impl Fn() -> V
         let intent = Intent { witnessed: world.lock().witnesses.get(&worker.uid).copied(), ..intent.clone() };
         let request = Request {
             object: &ObjectState::default(),
-            intent,
-            terms: terms.clone(),
+            intent: Intent { terms: terms.clone(), ..intent },
             inputs_digest: String::new(),
         };
         block_on(reconcile(request, &mut tracker, &ports, || None, |_| {})).report

@@ -6,7 +6,7 @@ use crate::support::contents::{Contents, Rows, approval};
 use futures::task::noop_waker;
 use publication_protocol::admission::checks::{ApprovalNeed, Audit, Check, CheckTerms, Test};
 use publication_protocol::driver::{Conclusion, End};
-use publication_protocol::receipt::{ExtendedDocument, Scene, of_extended};
+use publication_protocol::receipt::{Document, Scene, of};
 use publication_protocol::record::CheckOutcome;
 use publication_protocol::types::canonical::Digest;
 use publication_protocol::types::code::ErrorCode;
@@ -157,13 +157,13 @@ fn an_approval_that_is_withdrawn_or_newly_demanded_releases_the_record() {
 }
 
 /// The receipt of a publication that was checked and approved.
-pub fn approved_receipt() -> ExtendedDocument {
+pub fn approved_receipt() -> Document {
     let (c, mut terms) = (Contents::new(), terms(false, ApprovalNeed::Always));
     measure(&c, &mut terms);
     approve(&c, &mut terms);
     let done = finish(c.begin(&terms));
     let scene = Scene::of_report(&done.report, "p/c".into(), "0", c.world.lock().now.wall_ms).unwrap();
-    of_extended(scene, &done.extension, None)
+    of(scene, None)
 }
 
 /// One run of the simulation. The judge knows the true rows and what each person was shown, and reads no digest.

@@ -69,7 +69,7 @@ pub fn related() -> Tables {
 /// The pass, stopped when it has taken the target's record.
 fn until_prepared(t: &Tables, object: &Object) -> Pass {
     let mut pass = t.begin(object);
-    let is_taken = |(record, _): (publication_protocol::record::Record, _)| record.phase == Phase::Prepared;
+    let is_taken = |record: publication_protocol::record::Record| record.phase == Phase::Prepared;
     while !t.record(&object.intent.names.target).is_some_and(is_taken) {
         assert!(step(&mut pass).is_none());
     }
@@ -118,8 +118,8 @@ fn a_child_with_an_orphan_or_a_reference_that_does_not_fit_takes_no_record() {
 #[test]
 fn a_declaration_binds_both_sides_until_the_child_removes_it() {
     let t = related();
-    let (guest, extension) = t.record(PARENT).unwrap();
-    assert_eq!(extension.references.children, [named(CHILD)]);
+    let guest = t.record(PARENT).unwrap();
+    assert_eq!(guest.extension.references.children, [named(CHILD)]);
     assert!(
         guest.phase.is_final() && guest.recent_with_self(0).is_empty(),
         "it is no publication of the parent"
@@ -256,7 +256,7 @@ fn the_claim_of_a_dead_child_is_waited_for_and_then_cleared() {
         pass(&t, &mut child);
         child
     });
-    while t.record(PARENT).is_none_or(|(record, _)| record.phase != Phase::Prepared) {
+    while t.record(PARENT).is_none_or(|record| record.phase != Phase::Prepared) {
         assert!(step(&mut dead).is_none());
     }
     drop(dead);
@@ -313,7 +313,7 @@ fn a_racing_parent_and_child_never_leave_an_orphan() {
                 assert!(!t.has_orphan(), "seed {seed}");
             }
             let is_sending = |target| {
-                t.record(target).is_some_and(|(it, _)| !it.phase.is_final() && it.phase != Phase::Prepared)
+                t.record(target).is_some_and(|it| !it.phase.is_final() && it.phase != Phase::Prepared)
             };
             if deaths > 0 && draw(6) == 0 && ![CHILD, PARENT].into_iter().any(is_sending) {
                 deaths -= 1;

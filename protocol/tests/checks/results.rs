@@ -3,13 +3,14 @@
 
 use crate::support::build::{self, NEW, OLD};
 use crate::support::contents::table;
-use publication_protocol::admission::Bound;
+use publication_protocol::admission::Admitted;
 use publication_protocol::admission::checks::{
     Audit, Check, CheckTerms, ContentAnswer, ContentAsk, Measured, Measurement, MemberContent, Scan, Subject,
     Test, Unmeasured, audit,
 };
 use publication_protocol::observation::failure::{ReadFailure, Silence};
 use publication_protocol::record::CheckOutcome::{self, Failed, NotRun, Passed};
+use publication_protocol::record::MemberTables;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::{Finding, Severity};
 
@@ -42,7 +43,8 @@ fn terms(test: Test) -> CheckTerms {
 
 fn judged(terms: &CheckTerms, answer: &ContentAnswer) -> Result<Audit, Finding> {
     let (predecessor, desired) = (Some(build::generation(OLD)), build::generation(NEW));
-    let bound = Bound { inventory: build::inventory(4), predecessor, desired, row_count: 20 };
+    let bound =
+        Admitted::of(build::inventory(4), vec![MemberTables { predecessor, desired }; 4], 20).unwrap();
     audit(&Subject::admitted(build::intent().operation, &build::names(), &bound), terms, answer)
 }
 

@@ -133,7 +133,7 @@ fn a_new_shard_keeps_its_target_only_after_the_others_have_swapped() {
     world.lock().members.push(MemberSim::new(3, [(TARGET.to_owned(), OLD)].into()));
     let w = Worker::new(&world);
     let ports = Ports { control: &w, catalog: &w, ddl: &w, processes: &w, environment: &w };
-    let rebound = || block_on(follow_record(&slot_name(), &layout("12 3"), DEADLINES, &ports)).0;
+    let rebound = || block_on(follow_record(&slot_name(), &layout("12 3"), DEADLINES, &ports));
     assert!(matches!(rebound(), Outcome::Refused(_)));
     world.lock().execute(0, 2);
     assert!(matches!(rebound(), Outcome::Applied(_)));

@@ -9,7 +9,8 @@ use crate::support::ports::Worker;
 use crate::support::verdicts::{rename_on_cluster, slot_name};
 use crate::support::world::Fault;
 use futures::executor::block_on;
-use publication_protocol::driver::verdict::{Outcome, Ports, look_extended, pass_extended};
+use publication_protocol::driver::verdict::Waits;
+use publication_protocol::driver::verdict::{Outcome, Ports, inspect, pass};
 use publication_protocol::driver::{End, Memory, Requeue, Tracker};
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::phase::Phase;
@@ -56,7 +57,7 @@ fn nothing_is_committed_while_a_restart_could_bring_the_old_parts_back() {
     let (servers, object) = (Servers::new(1), usual());
     servers.state().keeps_old_parts = true;
     let report = object.run(&servers);
-    assert_eq!(stored(&servers).0.phase, Phase::Dispatching, "{:?}", report.findings);
+    assert_eq!(stored(&servers).phase, Phase::Dispatching, "{:?}", report.findings);
     assert_rows(&servers, TARGET, PUBLISHED);
     servers.state().keeps_old_parts = false;
     assert_replaced_once(&servers, &object, 0, "the old parts are deleted");
@@ -164,7 +165,7 @@ fn a_statement_that_cannot_succeed_frees_the_target_and_leaves_no_twin() {
             continue;
         }
         assert_eq!(report.end, End::Failed, "{story}: {:?}", report.findings);
-        let source = stored(&servers).0.payload.names.candidate;
+        let source = stored(&servers).payload.names.candidate;
         let said = &report.findings[0].message;
         assert!(said.contains("error 36") && said.ends_with(&source), "{story}: {said}");
         assert_eq!((retained(&servers), tables_left(&servers)), (vec![], 2), "{story}");
@@ -195,7 +196,7 @@ fn a_long_list_is_replaced_in_batches_and_each_partition_once() {
         let mut shown = Vec::new();
         let report = long.run_with(&servers, |_| {
             servers.finish();
-            shown.extend(stored(&servers).1.partial.map(|partial| partial.replaced()));
+            shown.extend(stored(&servers).extension.partial.map(|partial| partial.replaced()));
         });
         servers.deliver();
         assert_eq!(report.end, End::Succeeded, "{fate:?} on {shards}: {:?}", report.findings);
@@ -267,8 +268,8 @@ fn a_statement_that_keeps_failing_blocks_and_is_still_tried() {
 fn decide(servers: &Servers, decision: Decision) -> Outcome {
     let (w, memory) = (Worker::new(&servers.world), &mut Memory::default());
     let ports = Ports { control: &w, catalog: &w, ddl: &w, processes: &w, environment: &w };
-    let found = block_on(look_extended(&slot_name(), build::DEADLINES, memory, &ports));
-    let (afresh, _) = found.expect("everybody answers").expect("a record");
+    let found = block_on(inspect(&slot_name(), build::DEADLINES, memory, &ports));
+    let afresh = found.expect("everybody answers").expect("a record");
     servers.world.advance(2 * build::DEADLINES.visibility_wait_ms());
     let verdict = Verdict {
         uid: "v".into(),
@@ -276,7 +277,7 @@ fn decide(servers: &Servers, decision: Decision) -> Outcome {
         decision,
         evidence: afresh.digest(),
     };
-    block_on(pass_extended(&slot_name(), &verdict, build::DEADLINES, memory, &ports)).0
+    block_on(pass(&slot_name(), &verdict, build::DEADLINES, memory, &Waits::default(), &ports))
 }
 
 // proves: T-4, J-2
@@ -294,10 +295,10 @@ fn without_proof_nothing_is_sent_again_and_a_verdict_ends_it() {
 
     let decide = || decide(&servers, Decision::Committed);
     assert!(matches!(decide(), Outcome::Refused(_)), "the source still has its name");
-    rename_on_cluster(&servers.world, &stored(&servers).0.payload.names.candidate, "mine");
+    rename_on_cluster(&servers.world, &stored(&servers).payload.names.candidate, "mine");
     assert!(matches!(decide(), Outcome::Applied(_)));
     assert_eq!(usual().run(&servers).end, End::Succeeded);
-    assert_eq!(stored(&servers).0.payload.desired, build::generation(OLD));
+    assert_eq!(stored(&servers).payload.desired, build::generation(OLD));
 }
 
 // proves: T-5, B-4
@@ -311,7 +312,7 @@ fn a_twin_that_may_not_be_created_frees_the_record() {
         let report = object.pass_of(&mut tracker, &servers).expect("no crash");
         assert!(report.findings[0].message.contains("lacks TABLE ENGINE"), "{:?}", report.findings);
         assert_eq!((report.end, report.requeue), (End::Stalled, Requeue::AfterMs(seconds * 1_000)));
-        assert_eq!(stored(&servers).0.phase, Phase::Released);
+        assert_eq!(stored(&servers).phase, Phase::Released);
         servers.world.advance(seconds * 1_000);
     }
     assert_replaced_once(&servers, &object, 0, "the grant was given");

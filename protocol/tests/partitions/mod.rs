@@ -15,8 +15,8 @@ use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::publisher::{Ports, Request, reconcile};
 use publication_protocol::driver::upkeep::{self, Upkeep};
 use publication_protocol::driver::{End, ObjectState, Report, Tracker};
-use publication_protocol::receipt::{ExtendedDocument, Scene, of_extended, verify_extended};
-use publication_protocol::record::{Extension, Record, Retained, Retention, Slot};
+use publication_protocol::receipt::{Document, Scene, of, verify};
+use publication_protocol::record::{Record, Retained, Retention, Slot};
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::identity::{Names, target_key};
 use servers::{SOURCE, Servers};
@@ -58,14 +58,17 @@ impl Object {
         let ports =
             Ports { control: &worker, catalog: servers, ddl: servers, owners: &worker, environment: &worker };
         let (intent, terms) = (Intent { witnessed, ..self.intent.clone() }, self.terms.clone());
-        let request =
-            Request { object: &ObjectState::default(), intent, terms, inputs_digest: String::new() };
+        let request = Request {
+            object: &ObjectState::default(),
+            intent: Intent { terms, ..intent },
+            inputs_digest: String::new(),
+        };
         let conclusion = reconcile(request, tracker, &ports, || None, |_| {}).now_or_never()?;
         let now_ms = servers.world.lock().now.wall_ms;
         if let Some(scene) = Scene::of_report(&conclusion.report, "p/c".into(), "0", now_ms)
             && conclusion.report.end != End::Waiting
         {
-            assert_eq!(verify_extended(&of_extended(scene, &conclusion.extension, None)), []);
+            assert_eq!(verify(&of(scene, None)), []);
         }
         Some(conclusion.report)
     }
@@ -89,21 +92,21 @@ impl Object {
     }
 }
 
-fn stored(servers: &Servers) -> (Record, Extension) {
-    Record::decode_extended(&servers.world.lock().slot.last().expect("a record").row).expect("it decodes")
+fn stored(servers: &Servers) -> Record {
+    Record::decode(&servers.world.lock().slot.last().expect("a record").row).expect("it decodes")
 }
 
 /// Of a publication with a twin.
-pub fn receipt() -> ExtendedDocument {
+pub fn receipt() -> Document {
     let servers = Servers::new(1);
     usual().retaining().run(&servers);
-    let (record, extension) = stored(&servers);
-    of_extended(Scene::of_slot(&Slot { record, version: 20 }, "p/c".into(), "0", 1), &extension, None)
+    let record = stored(&servers);
+    of(Scene::of_slot(&Slot { record, version: 20 }, "p/c".into(), "0", 1), None)
 }
 
 fn retained(servers: &Servers) -> Vec<Retained> {
-    let (record, extension) = stored(servers);
-    record.generations(&extension)
+    let record = stored(servers);
+    record.generations()
 }
 
 fn keep_up(servers: &Servers) {
@@ -165,8 +168,8 @@ fn only_the_listed_partitions_change_and_the_source_is_dropped() {
 fn the_drift_watch_expects_the_target_that_stayed() {
     let servers = Servers::new(1);
     usual().run(&servers);
-    let (record, extension) = stored(&servers);
-    let published = Published::of(&record, &extension).expect("a published target");
+    let record = stored(&servers);
+    let published = Published::of(&record).expect("a published target");
     assert_eq!(published.differences(&[(build::server(1), build::fact(OLD, 1))]), []);
     assert_eq!(published.differences(&[(build::server(1), build::fact(NEW, 1))]).len(), 1);
 }

@@ -11,9 +11,9 @@ use futures::executor::block_on;
 use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::publisher::{Ports, Request};
 use publication_protocol::driver::set::{SetTracker, reconcile};
-use publication_protocol::driver::verdict::{self, Outcome, look_extended, pass_repair};
+use publication_protocol::driver::verdict::{self, Outcome, inspect, pass_repair};
 use publication_protocol::driver::{End, Memory, ObjectState, Report};
-use publication_protocol::receipt::{Scene, of_extended, verify_extended};
+use publication_protocol::receipt::{Scene, of, verify};
 use publication_protocol::record::{Direction, Slot, VersionedRow};
 use publication_protocol::types::canonical::Digest;
 use publication_protocol::types::phase::Phase;
@@ -31,7 +31,8 @@ fn attempt(servers: &Servers) -> Option<Report> {
     let ports =
         Ports { control: &worker, catalog: servers, ddl: servers, owners: &worker, environment: &worker };
     let (object, intent) = (ObjectState::default(), Intent { witnessed, ..intent });
-    let requests = vec![Request { object: &object, intent, terms, inputs_digest: String::new() }];
+    let requests =
+        vec![Request { object: &object, intent: Intent { terms, ..intent }, inputs_digest: String::new() }];
     Some(
         reconcile(requests, &mut SetTracker::default(), &ports, || None, |_, _| {})
             .now_or_never()?
@@ -57,11 +58,11 @@ fn run(servers: &Servers) -> Report {
 fn revert(servers: &Servers) {
     let (w, memory) = (Worker::new(&servers.world), &mut Memory::default());
     let ports = verdict::Ports { control: &w, catalog: &w, ddl: &w, processes: &w, environment: &w };
-    let found = block_on(look_extended(&slot_name(), DEADLINES, memory, &ports));
-    let (afresh, _) = found.expect("everybody answers").expect("a record");
+    let found = block_on(inspect(&slot_name(), DEADLINES, memory, &ports));
+    let afresh = found.expect("everybody answers").expect("a record");
     let verdict =
         RepairVerdict::new("v".into(), afresh.slot.record.operation, Direction::Revert, afresh.digest());
-    let outcome = block_on(pass_repair(&slot_name(), &verdict, DEADLINES, memory, &ports)).0;
+    let outcome = block_on(pass_repair(&slot_name(), &verdict, DEADLINES, memory, &ports));
     assert!(matches!(outcome, Outcome::Applied(_)), "{outcome:?}");
 }
 
@@ -88,20 +89,20 @@ fn a_torn_set_finishes_by_itself() {
 fn a_twin_that_nobody_asked_for_pushes_out_no_retained_table() {
     let servers = Servers::new(1);
     run(&servers);
-    let (record, mut extension) = stored(&servers);
-    let [twin] = <[_; 1]>::try_from(record.generations(&extension)).expect("one twin");
+    let mut record = stored(&servers);
+    let [twin] = <[_; 1]>::try_from(record.generations()).expect("one twin");
     for number in 0..4 {
         let mut kept = twin.clone();
         (kept.name, kept.until_ms) = (format!("t__retired_{number}"), u64::MAX);
         kept.operation = Digest::of_bytes(&[number]);
-        extension.retained.push(kept);
+        record.extension.retained.push(kept);
     }
     let mut inner = servers.world.lock();
     let version = inner.slot.len() as u64;
-    inner.slot.push(VersionedRow { row: record.encode_extended(&extension), version });
+    inner.slot.push(VersionedRow { row: record.encode(), version });
     drop(inner);
     super::keep_up(&servers);
-    assert_eq!(super::retained(&servers), extension.retained);
+    assert_eq!(super::retained(&servers), record.extension.retained);
     assert_eq!(servers.world.at(&twin.name), [None, None]);
 }
 
@@ -110,7 +111,7 @@ fn a_twin_that_nobody_asked_for_pushes_out_no_retained_table() {
 fn a_source_that_changes_after_the_commit_blocks_the_set() {
     let is_committed = |servers: &Servers| {
         let written = !servers.world.lock().slot.is_empty();
-        written && stored(servers).1.set.is_some_and(|set| set.commit.is_some())
+        written && stored(servers).extension.set.is_some_and(|set| set.commit.is_some())
     };
     let killed_after = |call: u32| {
         let servers = Servers::new(1);
@@ -119,7 +120,7 @@ fn a_source_that_changes_after_the_commit_blocks_the_set() {
         servers
     };
     let servers = (0..200).map(killed_after).find(is_committed).expect("the set commits");
-    assert_eq!(stored(&servers).0.phase, Phase::Prepared);
+    assert_eq!(stored(&servers).phase, Phase::Prepared);
     servers.insert(NEW, "a", "late");
     let report = run(&servers);
     assert_eq!((report.end, report.findings[0].rule), (End::Stalled, "S-4"), "{:?}", report.findings);
@@ -136,13 +137,13 @@ fn no_fate_of_a_statement_keeps_a_reverted_set_from_its_old_partitions() {
         let report = run(&servers);
         servers.deliver();
         servers.finish();
-        let (record, extension) = stored(&servers);
+        let record = stored(&servers);
         let ended = (report.end, record.phase);
         assert_eq!(ended, (End::Failed, Phase::Abandoned), "{forth:?}, {back:?}: {:?}", report.findings);
         assert_rows(&servers, TARGET, "a:old z:old");
         let slot = Slot { record, version: 40 };
         let scene = Scene::of_slot(&slot, "p/c".into(), "0", 1);
-        assert_eq!(verify_extended(&of_extended(scene, &extension, None)), []);
+        assert_eq!(verify(&of(scene, None)), []);
     }
 }
 

@@ -63,15 +63,15 @@ fn copies_stay_until_a_reclaim_and_a_count_prefers_the_holders() {
     assert!(world.lock().row.is_none(), "a table that is everywhere needs no record");
 
     settled(&world, &pinned(&[1, 2], false), &[0, 1, 2]);
-    let (record, extension) = world.lock().record().unwrap();
-    let placement = extension.placement.unwrap();
+    let record = world.lock().record().unwrap();
+    let placement = record.extension.placement.clone().unwrap();
     assert_eq!(
         (record.phase, placement.surplus, world.lock().statements.len()),
         (Phase::Completed, vec![build::member(1)], 0)
     );
     settled(&world, &copies(2, true), &[1, 2]);
     settled(&world, &copies(3, false), &[0, 1, 2]);
-    assert_eq!(world.lock().record().unwrap().1.placement, None);
+    assert_eq!(world.lock().record().unwrap().extension.placement, None);
 }
 
 // proves: C-3, V-1
@@ -142,8 +142,8 @@ fn a_transition_and_a_publication_exclude_each_other_and_hand_on_what_they_know(
     let world = on(&[0]);
     world.lock().all[1].fetches_stopped = true;
     assert_eq!(run(&world, &pinned(&[0, 1], true)).open, Some(true));
-    let (record, extension) = world.lock().record().unwrap();
-    assert_eq!(Upkeep::new(Vec::new()).due_ms(&record, &extension), None, "an expiry does not resume it");
+    let record = world.lock().record().unwrap();
+    assert_eq!(Upkeep::new(Vec::new()).due_ms(&record), None, "an expiry does not resume it");
     let publish = |row: Option<VersionedRow>| {
         let publishing = Publishing::new(3, true);
         publishing.lock().slot.extend(row);
@@ -160,7 +160,7 @@ fn a_transition_and_a_publication_exclude_each_other_and_hand_on_what_they_know(
     let (_, publishing) = publish(world.lock().row.clone());
     let history = publishing.lock().slot.clone();
     let prepared = history.iter().find(|found| found.row.phase == "PREPARED").unwrap();
-    assert!(Record::decode_extended(&prepared.row).unwrap().1.placement.unwrap().pinned);
+    assert!(Record::decode(&prepared.row).unwrap().extension.placement.unwrap().pinned);
     world.lock().row = Some(prepared.clone());
     says(&run(&world, &pinned(&[0], true)), ErrorCode::AuthorityConflict, "held by ns/pub");
     assert_eq!(world.lock().statements.len(), 0);
@@ -168,9 +168,9 @@ fn a_transition_and_a_publication_exclude_each_other_and_hand_on_what_they_know(
     let completed = build::record_in(Phase::Completed, 3);
     world.lock().row = Some(VersionedRow { row: completed.encode(), version: 7 });
     settled(&world, &pinned(&[0], true), &[0]);
-    let (record, extension) = world.lock().record().unwrap();
+    let record = world.lock().record().unwrap();
     assert_eq!(record.recent_with_self(99), completed.recent_with_self(7));
-    assert!(Published::of(&record, &extension).is_some());
+    assert!(Published::of(&record).is_some());
 }
 
 // proves: V-2
@@ -312,7 +312,7 @@ fn ending_a_transition_adds_and_takes_away_no_live_table() {
     world.lock().all[1].fetches_stopped = true;
     assert_eq!(run(&world, &pinned(&[1], true)).open, Some(true));
     settled(&world, &Goal::End, &[0]);
-    assert_eq!(world.lock().record().unwrap().1.placement.unwrap().holders, [build::member(1)]);
+    assert_eq!(world.lock().record().unwrap().extension.placement.unwrap().holders, [build::member(1)]);
 }
 
 // proves: V-2
@@ -345,16 +345,16 @@ fn only_a_verdict_gives_up_a_holder_and_never_the_last() {
 #[test]
 fn a_pinned_replica_may_be_rebuilt_but_not_removed() {
     let world = on(&[0, 1]);
-    let (record, extension) = world.lock().record().unwrap();
+    let record = world.lock().record().unwrap();
     let without = |gone: u32| {
         let members: Vec<Member> = (1..=3).filter(|n| *n != gone).map(build::member).collect();
-        keeps_pins(&record, &extension, &Inventory { members, ..build::inventory(3) })
+        keeps_pins(&record, &Inventory { members, ..build::inventory(3) })
     };
     assert_eq!(without(3), Ok(()));
     assert!(without(2).unwrap_err().message.contains(&format!("db.{TARGET} is pinned to h2:9000")));
 
     world.lock().lose(1, true);
-    assert_eq!(keeps_pins(&record, &extension, &world.lock().inventory()), Ok(()));
+    assert_eq!(keeps_pins(&record, &world.lock().inventory()), Ok(()));
     settled(&world, &pinned(&[0, 1], false), &[0, 1]);
 }
 
@@ -374,6 +374,6 @@ fn a_table_that_was_dropped_can_still_be_unpinned() {
     let world = on(&[0]);
     world.lock().all[0].tables.clear();
     says(&run(&world, &copies(1, true)), ErrorCode::TargetInvalid, "no replica of shard 1");
-    let (record, extension) = world.lock().record().unwrap();
-    assert_eq!((record.phase, extension.placement.unwrap().pinned), (Phase::Completed, false));
+    let record = world.lock().record().unwrap();
+    assert_eq!((record.phase, record.extension.placement.unwrap().pinned), (Phase::Completed, false));
 }

@@ -184,7 +184,7 @@ impl Run {
             let outcome = block_on(self.world.pass(pinned(wanted, true), &mut remembered));
             let mut servers = self.world.lock();
             if outcome.state == State::Settled && outcome.findings.is_empty() {
-                let is_free = servers.record().is_some_and(|(record, _)| record.phase.is_final());
+                let is_free = servers.record().is_some_and(|record| record.phase.is_final());
                 let (serving, leftovers) = (servers.serving(), servers.leftovers());
                 return match is_free && serving == wanted && leftovers.is_empty() {
                     true => Ok(()),

@@ -4,7 +4,7 @@ use crate::support::build::{self, TARGET};
 use publication_protocol::authority::local::LocalOutcome;
 use publication_protocol::authority::{Mutation, MutationOutcome};
 use publication_protocol::observation::inventory::{Inventory, Member};
-use publication_protocol::record::{Extension, Record, VersionedRow};
+use publication_protocol::record::{Record, VersionedRow};
 use publication_protocol::sql::local::Local;
 use publication_protocol::types::identity::ServerUuid;
 use std::collections::{BTreeMap, BTreeSet};
@@ -110,8 +110,8 @@ impl Servers {
         Inventory { cluster: "c".into(), members: (0..SERVERS).map(member).collect() }
     }
 
-    pub fn record(&self) -> Option<(Record, Extension)> {
-        self.row.as_ref().map(|found| Record::decode_extended(&found.row).expect("a valid record"))
+    pub fn record(&self) -> Option<Record> {
+        self.row.as_ref().map(|found| Record::decode(&found.row).expect("a valid record"))
     }
 
     pub fn serving(&self) -> Vec<usize> {

@@ -8,7 +8,7 @@ use publication_protocol::admission::preflight::hidden::hidden_definitions;
 use publication_protocol::admission::preflight::rights::Grantee;
 use publication_protocol::admission::preflight::server_settings::{SERVER_SETTING, TIME_ZONE};
 use publication_protocol::admission::preflight::{
-    Accepted, Definition, DependentKind, Grant, MemberFacts, Policy, Subject, cluster_rights_with,
+    Accepted, Definition, DependentKind, Grant, MemberFacts, Policy, Subject, cluster_rights,
 };
 use publication_protocol::observation::generation::TableFact;
 use publication_protocol::observation::members::MembersAnswer;
@@ -96,8 +96,8 @@ fn the_cluster_right_is_needed_only_for_statements_on_cluster() {
     let facade = table("publication", "publication_authority");
     let to = Grantee { user: None, databases: &[], facade: &facade };
     let grants = ["SHOW", "SELECT", "INSERT", "ALTER", "CREATE", "DROP"].map(granted);
-    says(&one(cluster_rights_with(&to, true, &grants, SECOND)), &["lacks CLUSTER ON *.*;"]);
-    assert_eq!(cluster_rights_with(&to, false, &grants, SECOND), []);
+    says(&one(cluster_rights(&to, true, &grants, SECOND)), &["lacks CLUSTER ON *.*;"]);
+    assert_eq!(cluster_rights(&to, false, &grants, SECOND), []);
 }
 
 /// The findings under these terms, once the second member's facts are changed.

@@ -201,7 +201,7 @@ fn a_cluster_lacks_what_every_publication_takes_and_is_warned_of_the_rest() {
     let facade = table("publication", "publication_authority");
     let databases = [DatabaseScope::Name("db".into())];
     let to = Grantee { user: None, databases: &databases, facade: &facade };
-    assert_eq!(cluster_rights(&to, &least(), SECOND), vec![]);
+    assert_eq!(cluster_rights(&to, true, &least(), SECOND), vec![]);
     let without = |of: fn(Object) -> bool| -> Vec<Grant> {
         Right::ALL
             .into_iter()
@@ -210,10 +210,10 @@ fn a_cluster_lacks_what_every_publication_takes_and_is_warned_of_the_rest() {
             .map(|(_, grant)| grant)
             .collect()
     };
-    let nowhere = one(cluster_rights(&to, &without(|on| on == Object::Published), SECOND));
+    let nowhere = one(cluster_rights(&to, true, &without(|on| on == Object::Published), SECOND));
     assert_eq!((nowhere.code, nowhere.severity), (ErrorCode::AccessDenied, Severity::Warn));
     says(&nowhere, &["allows more tables", SECOND, "DROP TABLE ON db.*"]);
-    let without_facade = one(cluster_rights(&to, &without(|on| on == Object::Facade), SECOND));
+    let without_facade = one(cluster_rights(&to, true, &without(|on| on == Object::Facade), SECOND));
     assert_eq!(without_facade.severity, Severity::Block);
     says(&without_facade, &["the operator's user lacks", SECOND, "ON publication.publication_authority"]);
 }

@@ -3,6 +3,7 @@
 
 use crate::support::build::{ALIEN, CANDIDATE, TARGET, admissible, fact, inventory, names};
 use crate::support::facts::{SECOND, judged, one, says, table, unobstructed};
+use publication_protocol::admission::Terms;
 use publication_protocol::admission::admit;
 use publication_protocol::admission::preflight::rights::Right;
 use publication_protocol::admission::preflight::{Definition, FailedRead, PreflightAnswer, Subject, backlog};
@@ -43,7 +44,8 @@ fn nothing_may_live_below_the_path_of_what_is_dropped() {
         assert_eq!(judged(false, &[], below), [], "nothing is dropped");
     }
     let asked = |answer: &MembersAnswer| {
-        let bound = admit(&names(), RowExpectation::Exact(10), false, answer).expect("admitted");
+        let bound =
+            admit(&names(), RowExpectation::Exact(10), false, &Terms::default(), answer).expect("admitted");
         let asked = Subject::of(&bound).ask(&names());
         assert_eq!(Subject::seen(&names(), false, answer).map(|s| s.ask(&names())), Some(asked.clone()));
         asked.replaced_path
@@ -212,7 +214,8 @@ fn what_members_show_is_judged_like_what_would_be_bound() {
     let seen = |answer: &MembersAnswer| Subject::seen(&names(), false, answer).expect("one inventory");
     let mut answer = admissible(2);
     for _ in 0..2 {
-        let bound = admit(&names(), RowExpectation::Exact(10), false, &answer).expect("admitted");
+        let bound =
+            admit(&names(), RowExpectation::Exact(10), false, &Terms::default(), &answer).expect("admitted");
         assert_eq!(seen(&answer), Subject::of(&bound));
         // And where there is no target yet.
         answer.members.iter_mut().for_each(|m| drop(m.tables.insert(TARGET.into(), TableFact::Absent)));

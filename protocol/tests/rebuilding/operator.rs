@@ -251,8 +251,11 @@ async fn publish(mut ports: Ports, mut tracker: Tracker) -> (Tracker, Option<Pub
     }
     let ddl = &Reader(worker.clone());
     let all = publisher::Ports { control: worker, catalog: &ports, ddl, owners: worker, environment: worker };
-    let request =
-        publisher::Request { object: &ObjectState::default(), intent, terms, inputs_digest: String::new() };
+    let request = publisher::Request {
+        object: &ObjectState::default(),
+        intent: Intent { terms, ..intent },
+        inputs_digest: String::new(),
+    };
     let conclusion = publisher::reconcile(request, &mut tracker, &all, || None, |_| {}).await;
     (tracker, Some(conclusion.report))
 }

@@ -170,9 +170,9 @@ fn every_receipt_is_of_the_published_schema_and_uses_all_of_it() {
     rebuilt.extension = serde_json::from_value(extension).unwrap();
     let (mut referring, tables) = (sharded.clone(), crate::checks::references::related());
     let references = &mut referring.extension.references;
-    *references = tables.record(CHILD).unwrap().1.references;
+    *references = tables.record(CHILD).unwrap().extension.references;
     references.standing = references.wanted().to_vec();
-    references.children = tables.record(PARENT).unwrap().1.references.children;
+    references.children = tables.record(PARENT).unwrap().extension.references.children;
     references.scanned.as_mut().unwrap().busy = true;
     for document in receipts()
         .into_iter()
@@ -228,7 +228,6 @@ fn every_finding_is_on_the_page() {
     let page = include_str!("../../../docs/operations/receipts.md");
     let sources = [
         include_str!("../../src/receipt/mod.rs"),
-        include_str!("../../src/receipt/extended.rs"),
         include_str!("../../src/receipt/live.rs"),
         include_str!("../../src/receipt/set.rs"),
         include_str!("../../src/receipt/verify.rs"),

@@ -5,8 +5,7 @@ use crate::support::run::{one, until_quiet};
 use crate::support::world::{Execution, World};
 use publication_protocol::authority::control_table::FacadeBinding;
 use publication_protocol::driver::{End, Memory};
-use publication_protocol::record::account::account;
-use publication_protocol::record::{Payload, RawRow, Record, RecordError, Slot, VersionedRow};
+use publication_protocol::record::{RawRow, Record, RecordError, Slot, VersionedRow};
 use publication_protocol::types::canonical::Digest;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::limits::{RECORD_BYTES_MAX, RECORD_V2_BYTES_MAX};
@@ -73,8 +72,7 @@ fn the_format_changes_no_receipt_and_no_evidence_digest() {
         let [old, new] = [1, 2].map(|format| {
             let row = in_format(format, record_in(phase, 2)).encode();
             let record = Record::decode(&row).expect("a record");
-            assert_eq!(serde_json::from_str::<Payload>(&row.payload).expect("a payload"), record.payload);
-            let receipt = account(&record).digest();
+            let receipt = record.account_digest();
             let slot = Slot { record, version: 3 };
             (receipt, evidence::digest(&slot, evidence::queue_digest(None), &build::admissible(2)))
         });
@@ -106,19 +104,18 @@ fn a_row_that_this_operator_cannot_write_back_is_left_alone() {
 
 // proves: C-9, O-1
 #[test]
-fn an_extension_is_read_back_only_by_a_reader_that_keeps_it() {
+fn tables_that_differ_by_member_are_read_and_written_back() {
     let record = record_in(Phase::Completed, 2);
-    let (_, extension) = Record::decode_extended(&record.encode()).expect("a record");
+    let extension = Record::decode(&record.encode()).expect("a record").extension;
     assert!(extension.is_empty());
     let mut row = record.encode();
     row.payload = row.payload.replace(r#""desired":[1,1]"#, r#""desired":[1,0]"#);
     row.payload_sha256 =
         publication_protocol::types::canonical::Digest::of_bytes(row.payload.as_bytes()).to_string();
-    let extension = Record::decode_extended(&row).expect("a record").1;
-    let desired: Vec<_> = extension.by_member.iter().map(|tables| tables.desired.clone()).collect();
+    let record = Record::decode(&row).expect("a record");
+    let desired: Vec<_> = record.extension.by_member.iter().map(|tables| tables.desired.clone()).collect();
     assert_eq!(desired, [build::generation(build::NEW), build::generation(build::OLD)]);
-    assert_eq!(record.encode_extended(&extension), row);
-    assert_eq!(Record::decode(&row), Err(RecordError::UnknownVersion(2)));
+    assert_eq!(record.encode(), row);
 }
 
 // proves: C-9, O-1

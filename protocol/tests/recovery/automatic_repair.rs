@@ -8,7 +8,7 @@ use crate::support::verdicts::{arrives_late, until_send};
 use crate::support::world::{Execution, World};
 use publication_protocol::admission::checks::{Check, Test};
 use publication_protocol::driver::{Conclusion, End, Requeue};
-use publication_protocol::receipt::{ExtendedDocument, verify_extended};
+use publication_protocol::receipt::{Document, verify};
 use publication_protocol::record::{
     Direction, Extension, Orderer, Record, RecordError, RepairAction, Retention,
 };
@@ -35,7 +35,15 @@ fn succeeds(repairer: &mut Repairer) {
 }
 
 fn steps(repairer: &Repairer) -> Vec<(RepairAction, Vec<(u32, u32)>)> {
-    repairer.record().1.repair.unwrap().steps.into_iter().map(|step| (step.action, step.replicas)).collect()
+    repairer
+        .record()
+        .extension
+        .repair
+        .unwrap()
+        .steps
+        .into_iter()
+        .map(|step| (step.action, step.replicas))
+        .collect()
 }
 
 fn blocked(conclusion: &Conclusion) -> (ErrorCode, &str, &str) {
@@ -44,7 +52,7 @@ fn blocked(conclusion: &Conclusion) -> (ErrorCode, &str, &str) {
     (finding.code, finding.rule, &finding.message)
 }
 
-pub fn receipt_of_a_repair() -> ExtendedDocument {
+pub fn receipt_of_a_repair() -> Document {
     let mut repairer = automatic(Repairer::half_swapped(&World::new(2, true)));
     succeeds(&mut repairer);
     repairer.receipt.unwrap()
@@ -91,11 +99,11 @@ fn a_statement_that_was_never_sent_is_repaired_when_its_permit_has_expired() {
     let late = until_send(&world, &build::intent(), 1);
     let mut repairer = Repairer::new(&world, true);
     assert_eq!(repairer.pass().report.end, End::Waiting);
-    assert_eq!(repairer.record().1.repair, None, "the statement may be on its way");
+    assert_eq!(repairer.record().extension.repair, None, "the statement may be on its way");
     succeeds(&mut repairer);
     arrives_late(&world, &late);
     repairer.assert_tables(&[(TARGET, NEW)]);
-    assert_eq!(repairer.record().0.fences()[0].name, CANDIDATE);
+    assert_eq!(repairer.record().fences()[0].name, CANDIDATE);
 }
 
 // proves: Q-1
@@ -242,8 +250,8 @@ fn a_repaired_publication_retains_its_old_table() {
     let mut repairer = Repairer::new(&world, true);
     repairer.terms.retention = Retention::asked(Some(3_600), None);
     assert_eq!(repairer.settle().report.end, End::Succeeded);
-    let (record, extension) = repairer.record();
-    repairer.assert_tables(&[(TARGET, NEW), (&record.generations(&extension)[0].name, OLD)]);
+    let record = repairer.record();
+    repairer.assert_tables(&[(TARGET, NEW), (&record.generations()[0].name, OLD)]);
 }
 
 // proves: Q-1
@@ -260,7 +268,7 @@ fn the_upkeep_repairs_only_what_has_no_object() {
         assert!(left.writes == 0 && matches!(left.report.requeue, Requeue::AfterMs(_)), "{left:?}");
         world.lock().owner_gone = Some(true);
         let done = repairer.keep_up();
-        assert_eq!(done.written.unwrap().0.record.phase, Phase::Completed);
+        assert_eq!(done.written.unwrap().record.phase, Phase::Completed);
         assert!(done.repair.ended.is_some());
         repairer.assert_tables(&[(TARGET, NEW)]);
         assert_eq!(repairer.keep_up().report.requeue, Requeue::Never);
@@ -309,7 +317,7 @@ fn the_operator_clears_a_fence_when_a_verdict_could() {
     assert_eq!(repairer.keep_up().writes, 0, "a replica runs it");
     world.lock().running = Some(false);
     assert_eq!(repairer.keep_up().writes, 1);
-    assert_eq!(repairer.record().0.fences(), []);
+    assert_eq!(repairer.record().fences(), []);
     assert_eq!(repairer.pass().report.end, End::Succeeded);
     assert_eq!(repairer.keep_up().report.requeue, Requeue::Never);
 }
@@ -336,18 +344,18 @@ fn a_receipt_or_record_with_impossible_repair_steps_is_refused() {
     let mut repairer = automatic(Repairer::half_swapped(&World::new(2, true)));
     succeeds(&mut repairer);
     let receipt = repairer.receipt.clone().unwrap();
-    assert_eq!(ExtendedDocument::parse(&receipt.to_json()).as_ref(), Ok(&receipt));
+    assert_eq!(Document::parse(&receipt.to_json()).as_ref(), Ok(&receipt));
     let unordered: [Tamper; 2] =
         [|it| repair(it).ordered_by = Orderer::Verdict, |it| repair(it).steps[1].replicas = vec![(9, 9)]];
     for (at, tamper) in IMPOSSIBLE.into_iter().chain(unordered).enumerate() {
         let mut forged = receipt.clone();
         tamper(&mut forged.extension);
-        assert_ne!(verify_extended(&forged.sealed()), [], "change {at}");
+        assert_ne!(verify(&forged.sealed()), [], "change {at}");
     }
     for tamper in IMPOSSIBLE {
-        let (record, mut extension) = repairer.record();
-        tamper(&mut extension);
-        let read = Record::decode_extended(&record.encode_extended(&extension));
+        let mut record = repairer.record();
+        tamper(&mut record.extension);
+        let read = Record::decode(&record.encode());
         assert_eq!(read.err(), Some(RecordError::Malformed("repair")));
     }
 }

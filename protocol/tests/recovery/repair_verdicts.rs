@@ -8,7 +8,7 @@ use crate::support::verdicts::{arrives_late, make_private, slot_name, until_send
 use crate::support::world::{Execution, World};
 use futures::executor::block_on;
 use publication_protocol::driver::repair::differences;
-use publication_protocol::driver::verdict::{Outcome, Waits, pass_after};
+use publication_protocol::driver::verdict::{Outcome, Waits, pass};
 use publication_protocol::driver::{End, Memory};
 use publication_protocol::record::Direction;
 use publication_protocol::sql::local::Local;
@@ -26,11 +26,11 @@ fn refusal(outcome: Outcome) -> String {
 }
 
 fn not_applied(repairer: &Repairer, waits: &Waits) -> Outcome {
-    let (afresh, _) = repairer.look();
+    let afresh = repairer.look();
     let (operation, evidence) = (afresh.slot.record.operation, afresh.digest());
     let verdict = Verdict { uid: "ends".into(), operation, decision: Decision::NotApplied, evidence };
     let (name, ports) = (slot_name(), repairer.verdict_ports());
-    block_on(pass_after(&name, &verdict, DEADLINES, &mut Memory::default(), waits, &ports)).0
+    block_on(pass(&name, &verdict, DEADLINES, &mut Memory::default(), waits, &ports))
 }
 
 // proves
@@ -40,8 +40,8 @@ fn a_verdict_sends_nothing_and_the_pass_sends_exactly_what_the_plan_showed() {
         for (existing, sharded) in [(true, false), (false, false), (true, true), (false, true)] {
             let world = if sharded { sharded_world(TWO_BY_TWO, existing) } else { World::new(3, existing) };
             let mut repairer = Repairer::half_swapped(&world);
-            let (afresh, extension) = repairer.look();
-            let plan = plan(&afresh, &extension, direction).unwrap();
+            let afresh = repairer.look();
+            let plan = plan(&afresh, direction).unwrap();
             repairer.order(direction);
             assert_eq!(repairer.servers.extras().sent, []);
 
@@ -152,8 +152,8 @@ fn a_verdict_changes_nothing_on_stale_evidence_a_foreign_table_or_a_silent_repli
 #[test]
 fn a_person_is_told_what_a_finish_would_accept() {
     let repairer = Repairer::checked_and_half_swapped(&World::new(2, true));
-    let (afresh, extension) = repairer.look();
-    let found = || block_on(differences(&slot_name(), &afresh, &extension, &repairer.servers));
+    let afresh = repairer.look();
+    let found = || block_on(differences(&slot_name(), &afresh, &repairer.servers));
     assert_eq!(found(), []);
     repairer.servers.extras().version = 1;
     assert_eq!(found()[0].message, "checks: the tables changed after they were checked");
@@ -171,12 +171,12 @@ fn the_names_of_a_repair_count_in_the_evidence_and_against_other_verdicts() {
     repairer.pass();
     // Every replica is Pending and the entry has finished, but the repair's EXCHANGE can still run.
     assert!(refusal(not_applied(&repairer, &Waits::default())).contains("still exists"));
-    let before = repairer.look().0.digest();
-    let (_, extension) = repairer.record();
+    let before = repairer.look().digest();
+    let extension = repairer.record().extension;
     let repair = extension.repair.unwrap();
     crate::support::verdicts::rename_on(&world, 0, &repair.steps[0].to, repair.home().unwrap());
-    assert_ne!(repairer.look().0.digest(), before);
-    assert_eq!(repairer.pass().report.evidence, Some(repairer.look().0.digest()));
+    assert_ne!(repairer.look().digest(), before);
+    assert_eq!(repairer.pass().report.evidence, Some(repairer.look().digest()));
 }
 
 // proves: Q-5
@@ -186,7 +186,7 @@ fn a_wait_that_the_process_has_served_is_not_served_again() {
     until_send(&world, &build::intent(), 1);
     let (repairer, mut waits) = (Repairer::new(&world, false), Waits::default());
     let now = world.lock().now;
-    waits.note(&repairer.record().0, now);
+    waits.note(&repairer.record(), now);
     make_private(&world);
     assert_eq!(world.at(CANDIDATE), [None, None]);
     assert!(matches!(not_applied(&repairer, &waits), Outcome::Waiting(..)));
@@ -201,8 +201,8 @@ fn a_record_of_format_1_moves_to_format_2_when_it_is_repaired() {
     let world = World::new(2, true);
     world.lock().binding[0].row = build::binding_in_format(1, 2).encode();
     let mut repairer = Repairer::half_swapped(&world);
-    assert_eq!(repairer.record().0.payload.schema, 1);
+    assert_eq!(repairer.record().payload.schema, 1);
     repairer.order(Direction::Finish);
     assert_eq!(repairer.settle().report.end, End::Succeeded);
-    assert_eq!(repairer.record().0.payload.schema, 2);
+    assert_eq!(repairer.record().payload.schema, 2);
 }

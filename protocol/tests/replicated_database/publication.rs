@@ -161,7 +161,7 @@ fn a_publication_goes_through_the_log_and_records_its_database() {
         );
         assert_eq!((world.at(TARGET), world.at(CANDIDATE)), (vec![Some(NEW); 2], vec![None; 2]));
         let row = world.lock().slot.last().unwrap().row.clone();
-        assert_eq!(Record::decode_extended(&row).unwrap().1.database.unwrap().keeper_path, PATH);
+        assert_eq!(Record::decode(&row).unwrap().extension.database.unwrap().keeper_path, PATH);
     }
 }
 
@@ -209,7 +209,7 @@ fn a_verdict_does_not_look_at_a_recovering_replica() {
         let w = &servers.worker;
         let ports =
             verdict::Ports { control: w, catalog: &servers, ddl: &servers, processes: w, environment: w };
-        block_on(verdict::look_extended(&slot_name(), build::DEADLINES, &mut Memory::default(), &ports)).err()
+        block_on(verdict::inspect(&slot_name(), build::DEADLINES, &mut Memory::default(), &ports)).err()
     };
     assert_eq!(look(Servers::of(&world)), None);
     let finding =

@@ -4,7 +4,7 @@ use super::*;
 use crate::support::repair::Repairer;
 use crate::support::shards::sharded_world;
 use publication_protocol::admission::absence::Excuse;
-use publication_protocol::receipt::ExtendedDocument;
+use publication_protocol::receipt::Document;
 use publication_protocol::record::{Direction, Reference};
 use publication_protocol::sql::parse::TableName;
 
@@ -38,7 +38,7 @@ fn restored() -> (World, Repairer) {
     (world, rollback)
 }
 
-pub fn receipt() -> ExtendedDocument {
+pub fn receipt() -> Document {
     restored().1.receipt.expect("a receipt")
 }
 
@@ -54,7 +54,7 @@ fn the_record_is_held_and_nothing_expires_until_the_replica_is_back() {
     world.advance(2 * DAY_MS);
     keep_up(&world, &[]);
     assert_eq!(rollback.settle().report.end, End::Stalled);
-    assert_eq!((record(&world).0.phase, world.lock().queue.len()), (Phase::InProgress, 1));
+    assert_eq!((record(&world).phase, world.lock().queue.len()), (Phase::InProgress, 1));
     come_back(&world);
     assert_eq!(rollback.settle().report.end, End::Succeeded);
     assert_tables(&world, OLD, &[NEW]);
@@ -102,7 +102,7 @@ fn a_verdict_excuses_only_its_own_rollback_and_the_replicas_that_were_absent() {
     give_verdict(&mut rollback);
     let waits = |rollback: &mut Repairer| {
         assert_eq!(code(&rollback.settle().report), (End::Stalled, Some(ErrorCode::EndpointUnavailable)));
-        assert_eq!((record(&world).0.phase, world.at(TARGET)), (Phase::Completed, vec![Some(NEW); 3]));
+        assert_eq!((record(&world).phase, world.at(TARGET)), (Phase::Completed, vec![Some(NEW); 3]));
     };
     world.lock().members[1].up = false;
     waits(&mut rollback);
@@ -136,7 +136,7 @@ fn what_cannot_go_without_a_replica_asks_for_no_verdict() {
     let refused = |(world, mut rollback): (World, Repairer), why: &str| {
         let report = rollback.pass().report;
         assert!(report.evidence.is_none() && report.findings[0].message.contains(why), "{report:?}");
-        assert_eq!(record(&world).0.phase, Phase::Completed);
+        assert_eq!(record(&world).phase, Phase::Completed);
     };
     refused(outage(&[2, 1], &[2]), "no other replica of the shard");
     let (world, mut rollback) = outage(&[3], &[2]);

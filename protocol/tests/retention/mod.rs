@@ -24,7 +24,7 @@ use publication_protocol::driver::verdict::SlotName;
 use publication_protocol::driver::{End, ObjectState, Report, Requeue, Tracker};
 use publication_protocol::observation::generation::TableFact;
 use publication_protocol::observation::members::{MembersAnswer, MembersAsk};
-use publication_protocol::receipt::{Scene, of_extended, verify_extended};
+use publication_protocol::receipt::{Scene, of, verify};
 use publication_protocol::record::{Extension, Record, Retention, VersionedRow};
 use publication_protocol::sql::parse::{Ddl, Statement};
 use publication_protocol::types::canonical::Digest;
@@ -91,13 +91,17 @@ fn pass(world: &World, intent: &Intent, retention: &Retention, tracker: &mut Tra
         Ports { control: &worker, catalog: &worker, ddl: &worker, owners: &worker, environment: &worker };
     let mut terms = Terms::default();
     terms.retention = retention.clone();
-    let request = Request { object: &ObjectState::default(), intent, terms, inputs_digest: String::new() };
+    let request = Request {
+        object: &ObjectState::default(),
+        intent: Intent { terms, ..intent },
+        inputs_digest: String::new(),
+    };
     let conclusion = block_on(reconcile(request, tracker, &ports, || None, |_| {}));
     let now_ms = world.lock().now.wall_ms;
     if let Some(scene) = Scene::of_report(&conclusion.report, "p/c".into(), "0", now_ms)
         && conclusion.report.end == End::Succeeded
     {
-        assert_eq!(verify_extended(&of_extended(scene, &conclusion.extension, None)), []);
+        assert_eq!(verify(&of(scene, None)), []);
     }
     conclusion.report
 }
@@ -131,13 +135,13 @@ fn keep_up(world: &World, wanted: &[&str]) -> Report {
     until_end(world, || block_on(upkeep::pass(request.clone(), &mut remembered, &ports, || false)).report)
 }
 
-fn record(world: &World) -> (Record, Extension) {
-    Record::decode_extended(&world.lock().slot.last().expect("a record").row).expect("decodable")
+fn record(world: &World) -> Record {
+    Record::decode(&world.lock().slot.last().expect("a record").row).expect("decodable")
 }
 
 fn listed(world: &World) -> Vec<String> {
-    let (record, extension) = record(world);
-    record.generations(&extension).into_iter().map(|kept| kept.name).collect()
+    let record = record(world);
+    record.generations().into_iter().map(|kept| kept.name).collect()
 }
 
 /// Every member has the live generation and exactly these others, each under the name that the record lists.
@@ -169,7 +173,7 @@ fn a_retained_table_is_dropped_when_it_is_due_and_not_before() {
     assert_tables(&world, NEW, &[]);
     // The publication is still remembered, and the expiry is not taken for one.
     assert_eq!(code(&run(&world, &build::intent(), &for_a_day())), (End::Succeeded, None));
-    assert_eq!(record(&world).0.recent_with_self(9).len(), 1);
+    assert_eq!(record(&world).recent_with_self(9).len(), 1);
 }
 
 // proves: R-5
@@ -266,7 +270,7 @@ fn an_expiry_takes_no_slot_while_the_drop_would_be_unsafe() {
         spoil(&mut world.lock(), &name);
         world.advance(DAY_MS);
         assert_eq!(code(&keep_up(&world, &[])).1, Some(wanted));
-        assert_eq!((record(&world).0.operation, world.at(&name)[0]), (operation, Some(OLD)));
+        assert_eq!((record(&world).operation, world.at(&name)[0]), (operation, Some(OLD)));
     }
 }
 
@@ -355,16 +359,17 @@ fn a_record_that_would_drop_a_retained_table_or_name_another_is_malformed() {
     let (world, _) = retaining();
     world.advance(DAY_MS);
     keep_up(&world, &[]);
-    let (expiry, extension) = record(&world);
-    let decodes =
-        |record: &Record, extension| Record::decode_extended(&record.encode_extended(extension)).is_ok();
-    assert!(decodes(&expiry, &extension));
+    let expiry = record(&world);
+    let decodes = |record: &Record, extension: &Extension| {
+        Record::decode(&Record { extension: extension.clone(), ..record.clone() }.encode()).is_ok()
+    };
+    assert!(decodes(&expiry, &expiry.extension));
     let mut of_the_target = expiry.clone();
     of_the_target.payload.names.candidate = TARGET.into();
     of_the_target.payload.dispatches[0].from = TARGET.into();
     let (none, mut keeps) = (Extension::default(), Extension::default());
     keeps.retention = for_a_day();
-    assert!(!decodes(&of_the_target, &extension) && !decodes(&expiry, &none));
+    assert!(!decodes(&of_the_target, &expiry.extension) && !decodes(&expiry, &none));
     assert!(!decodes(&build::record_in(Phase::DropDispatching, 2), &keeps));
 }
 
@@ -372,10 +377,10 @@ fn a_record_that_would_drop_a_retained_table_or_name_another_is_malformed() {
 #[test]
 fn drift_is_measured_against_the_last_publication_also_after_an_expiry() {
     let differences = |world: &World, second: Option<u64>, first: u64| {
-        let (record, extension) = record(world);
+        let record = record(world);
         let second = second.map_or(TableFact::Absent, |generation| build::fact(generation, 2));
         let found = [(build::server(1), build::fact(first, 1)), (build::server(2), second)];
-        let all = Published::of(&record, &extension).unwrap().differences(&found);
+        let all = Published::of(&record).unwrap().differences(&found);
         all.into_iter().map(|(_, difference)| difference).collect::<Vec<_>>()
     };
     let (world, _) = retaining();

@@ -2,8 +2,10 @@
 
 use super::*;
 use crate::support::fake_catalog::{FakeCatalog, catalog_port};
+use publication_protocol::admission::Terms;
 use publication_protocol::admission::leftover::{Leftover, Mention};
 use publication_protocol::admission::preflight::{Definition, MemberFacts};
+use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::prune::Pruner;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::types::finding::Finding;
@@ -103,14 +105,14 @@ fn a_target_needs_no_record_and_one_in_format_1_will_do() {
         let world = world();
         if published {
             run(&world, &build::intent(), &Retention::default());
-            let mut old = record(&world).0;
+            let mut old = record(&world);
             old.payload.schema = 1;
             world.lock().slot.last_mut().expect("a record").row = old.encode();
         }
         world.lock().members.iter_mut().for_each(|member| _ = member.tables.remove(CANDIDATE));
         put(&world, LEFT, LEFT_ID);
         assert_eq!(prune(&world, leftover(LEFT, LEFT_ID), &[]), Ok(()));
-        assert_eq!(record(&world).0.payload.recent.len(), usize::from(published));
+        assert_eq!(record(&world).payload.recent.len(), usize::from(published));
         put(&world, "t__pub_3", 3);
         assert_eq!(run(&world, &intent("t__pub_3"), &Retention::default()).end, End::Succeeded);
         assert_tables(&world, 3, &[]);
@@ -329,8 +331,11 @@ fn race(
             let (object, mut terms, mut tracker) =
                 (ObjectState::default(), Terms::default(), Tracker::default());
             terms.retention = retention.clone();
-            let request =
-                Request { object: &object, intent: intent.clone(), terms, inputs_digest: String::new() };
+            let request = Request {
+                object: &object,
+                intent: Intent { terms, ..intent.clone() },
+                inputs_digest: String::new(),
+            };
             let mut publish = Box::pin(reconcile(request, &mut tracker, &ports, || None, |_| {}));
 
             let early = step(&mut prune, ahead);

@@ -1,6 +1,7 @@
 //! rollbacks to a retained table.
 
 use super::*;
+use publication_protocol::driver::intent::Intent;
 
 // proves: R-6
 #[test]
@@ -51,7 +52,7 @@ fn prepared_rollback() -> (World, Digest) {
     let (world, first) = retaining();
     world.lock().witness_refused = true;
     pass(&world, &intent(BACK), &restoring(first), &mut Tracker::default());
-    assert_eq!((record(&world).0.phase, world.at(BACK)), (Phase::Prepared, vec![Some(OLD); 2]));
+    assert_eq!((record(&world).phase, world.at(BACK)), (Phase::Prepared, vec![Some(OLD); 2]));
     world.lock().witness_refused = false;
     (world, first)
 }

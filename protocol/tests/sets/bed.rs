@@ -13,8 +13,8 @@ use publication_protocol::driver::set::{SetConclusion, SetTracker, reconcile};
 use publication_protocol::driver::upkeep::{self, Remembered, Upkeep};
 use publication_protocol::driver::verdict::SlotName;
 use publication_protocol::driver::{Conclusion, End, ObjectState, Requeue, Tracker};
-use publication_protocol::receipt::{ExtendedDocument, Scene, SetReceipt, of_extended, verify_extended};
-use publication_protocol::record::{Extension, Record, VersionedRow};
+use publication_protocol::receipt::{Document, Scene, SetReceipt, of, verify};
+use publication_protocol::record::{Record, VersionedRow};
 use publication_protocol::sql::parse::{Ddl, Statement};
 use publication_protocol::types::identity::Names;
 use publication_protocol::types::phase::Phase;
@@ -42,7 +42,7 @@ impl Watch for Judge {
         self.gone && uid == "gone"
     }
     fn row(&mut self, _: &mut Inner, row: &VersionedRow) {
-        Record::decode_extended(&row.row).expect("every record can be read");
+        Record::decode(&row.row).expect("every record can be read");
     }
     fn acknowledged(&mut self, _: u32, _: &Mutation) {}
     fn sent(&mut self, _: &mut Inner, _: &str) {}
@@ -58,11 +58,11 @@ impl Watch for Judge {
                     .others
                     .values()
                     .filter_map(|rows| rows.last())
-                    .filter_map(|row| Record::decode_extended(&row.row).ok());
-                let together = rows.filter(|(record, extension)| {
-                    extension.set.is_some() && record.payload.names.candidate.ends_with("__pub_1")
+                    .filter_map(|row| Record::decode(&row.row).ok());
+                let together = rows.filter(|record| {
+                    record.extension.set.is_some() && record.payload.names.candidate.ends_with("__pub_1")
                 });
-                for (record, _) in together {
+                for record in together {
                     let (names, old) = (&record.payload.names, record.payload.predecessor.as_ref());
                     let serves_old = |tables: &std::collections::BTreeMap<String, u64>| {
                         tables.get(&names.target).map(|now| build::generation(*now)).as_ref() == old
@@ -110,13 +110,13 @@ pub fn live(world: &World) -> [u64; 3] {
     })
 }
 
-pub fn record(world: &World, target: &str) -> Option<(Record, Extension)> {
+pub fn record(world: &World, target: &str) -> Option<Record> {
     let row = world.lock().others[&intent("", target, 1).key().to_string()].last().cloned()?;
-    Some(Record::decode_extended(&row.row).expect("a record"))
+    Some(Record::decode(&row.row).expect("a record"))
 }
 
 pub fn phases(world: &World) -> [Option<Phase>; 3] {
-    TARGETS.map(|target| record(world, target).map(|(record, _)| record.phase))
+    TARGETS.map(|target| record(world, target).map(|record| record.phase))
 }
 
 /// The targets in the order in which a set takes their records.
@@ -150,7 +150,7 @@ pub struct Set {
     pub tables: Vec<(Intent, Terms)>,
     pub tracker: SetTracker,
     pub alone: Tracker,
-    pub receipts: Vec<Option<ExtendedDocument>>,
+    pub receipts: Vec<Option<Document>>,
     pub stopping: bool,
 }
 
@@ -166,8 +166,7 @@ impl Set {
         let mut witnessed = world.lock().witnesses.get(&self.tables[0].0.owner.uid).copied();
         let request = |(intent, terms): &(Intent, Terms)| Request {
             object,
-            intent: Intent { witnessed: witnessed.take(), ..intent.clone() },
-            terms: terms.clone(),
+            intent: Intent { witnessed: witnessed.take(), terms: terms.clone(), ..intent.clone() },
             inputs_digest: String::new(),
         };
         self.tables.iter().map(request).collect()
@@ -198,8 +197,8 @@ impl Set {
     /// Each receipt must hold.
     fn keep_receipt(&mut self, world: &World, at: usize, table: &Conclusion) {
         if let Some(scene) = Scene::of_report(&table.report, "p/c".into(), "0", world.lock().now.wall_ms) {
-            let receipt = of_extended(scene, &table.extension, self.receipts[at].as_ref());
-            assert_eq!(verify_extended(&receipt), [], "{}", receipt.to_json());
+            let receipt = of(scene, self.receipts[at].as_ref());
+            assert_eq!(verify(&receipt), [], "{}", receipt.to_json());
             self.receipts[at] = Some(receipt);
         }
     }
@@ -295,7 +294,7 @@ pub fn all_prepared(world: &World) -> bool {
 }
 
 pub fn committed(world: &World) -> bool {
-    record(world, by_key()[0]).and_then(|(_, extension)| extension.set?.commit).is_some()
+    record(world, by_key()[0]).and_then(|record| record.extension.set?.commit).is_some()
 }
 
 /// The upkeep of one target, until it has nothing to do for the next hour.

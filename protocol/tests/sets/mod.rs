@@ -10,7 +10,7 @@ use crate::support::world::{Execution, World};
 use bed::{NEW, OLD, Set, TARGETS, by_key, live, phases, put, record, world};
 use publication_protocol::admission::checks::{ApprovalNeed, Check, Measured, Test};
 use publication_protocol::driver::End;
-use publication_protocol::receipt::{ExtendedDocument, SetReceipt, verify_set};
+use publication_protocol::receipt::{Document, SetReceipt, verify_set};
 use publication_protocol::record::{Approval, Retention, SetEnding};
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::types::code::ErrorCode;
@@ -45,7 +45,7 @@ fn a_healthy_set_takes_one_pass_and_swaps_everything_before_it_cleans_up() {
         (5 + 3 + 5 + 2, 15),
         "two writes more than alone"
     );
-    let commit = record(&world, by_key()[0]).unwrap().1.set.unwrap().commit.unwrap();
+    let commit = record(&world, by_key()[0]).unwrap().extension.set.unwrap().commit.unwrap();
     assert_eq!(commit.slots.iter().map(|slot| slot.target.table.as_str()).collect::<Vec<_>>(), by_key());
     assert_eq!(commit.ending, Some(SetEnding::Cleanup));
 
@@ -105,7 +105,7 @@ fn nothing_is_retired_while_one_statement_is_unfinished() {
         assert_eq!(set.pass(&world).unwrap().set.report.end, End::Waiting);
     }
     assert_eq!((actions(&world).len(), phases(&world)), (3, [Some(Phase::InProgress); 3]));
-    let stored = TARGETS.map(|target| record(&world, target).unwrap().0.payload.dispatches[0].is_accounted());
+    let stored = TARGETS.map(|target| record(&world, target).unwrap().payload.dispatches[0].is_accounted());
     assert_eq!(stored, [true, true, false], "the queue may forget these entries before the cleanup begins");
 
     world.lock().execution = Execution::AtOnce;
@@ -123,10 +123,7 @@ fn the_first_record_is_freed_last() {
     world.lock().members[1].refuses.insert("drop", 359);
     let report = set.run(&world).set.report;
     assert_eq!((report.end, report.findings[0].code), (End::Stalled, ErrorCode::CleanupBlocked));
-    assert_eq!(
-        by_key().map(|target| record(&world, target).unwrap().0.phase.is_final()),
-        [false, true, false]
-    );
+    assert_eq!(by_key().map(|target| record(&world, target).unwrap().phase.is_final()), [false, true, false]);
 
     world.lock().members[1].refuses.clear();
     set.tracker.note_verdict();
@@ -176,7 +173,7 @@ fn approved() -> (World, Set) {
 #[test]
 fn one_approval_covers_the_content_of_every_table() {
     let (world, set) = approved();
-    let commit = record(&world, by_key()[0]).unwrap().1.set.unwrap().commit.unwrap();
+    let commit = record(&world, by_key()[0]).unwrap().extension.set.unwrap().commit.unwrap();
     assert_eq!((live(&world), commit.approval.as_ref()), (NEW, set.tables[0].1.checks.approvals.first()));
 }
 
@@ -192,8 +189,7 @@ fn a_set_of_restores_rolls_a_set_back() {
     }
     assert_eq!((back.pass(&world).unwrap().set.report.end, live(&world)), (End::Succeeded, OLD));
     assert_eq!(verify_set(&back.receipt()), []);
-    let kept = TARGETS
-        .map(|target| record(&world, target).map(|(record, extension)| record.generations(&extension).len()));
+    let kept = TARGETS.map(|target| record(&world, target).map(|record| record.generations().len()));
     assert_eq!(kept, [Some(1); 3]);
 }
 
@@ -204,14 +200,14 @@ fn the_receipt_of_a_set_shows_a_missing_table_and_a_torn_set() {
     let receipt = SetReceipt::parse(&set.receipt().to_json()).unwrap();
     assert!(SetReceipt::is_set(&receipt.to_json()) && !SetReceipt::is_set(&receipt.tables[0].to_json()));
     assert_eq!(verify_set(&receipt), []);
-    let flaws = |change: fn(&mut Vec<ExtendedDocument>)| {
+    let flaws = |change: fn(&mut Vec<Document>)| {
         let mut tables = receipt.tables.clone();
         change(&mut tables);
-        let sealed = SetReceipt::of(tables.into_iter().map(ExtendedDocument::sealed).collect());
+        let sealed = SetReceipt::of(tables.into_iter().map(Document::sealed).collect());
         verify_set(&sealed).into_iter().map(|flaw| flaw.name).collect::<Vec<_>>()
     };
     assert_eq!(flaws(|tables| drop(tables.pop())), ["SetIncomplete"]);
-    assert!(flaws(|tables| tables[0].document.account.phase = Phase::Released).contains(&"SetTorn"));
+    assert!(flaws(|tables| tables[0].account.phase = Phase::Released).contains(&"SetTorn"));
     let uncommitted = flaws(|tables| {
         tables.iter_mut().for_each(|table| table.extension.set.as_mut().unwrap().commit = None);
     });
@@ -222,7 +218,7 @@ fn the_receipt_of_a_set_shows_a_missing_table_and_a_torn_set() {
 }
 
 /// Between them they have every field that a set adds to a receipt.
-pub fn receipts() -> Vec<ExtendedDocument> {
+pub fn receipts() -> Vec<Document> {
     let [first, _, last] = by_key();
     let (world, mut hosting) = (world(), Set::new("host", &[first], 1));
     hosting.tables[0].1.guests = vec![guest(last)];

@@ -9,7 +9,8 @@ use crate::support::ports::Worker;
 use crate::support::world::{Fault, World};
 use futures::task::noop_waker;
 use publication_protocol::driver::drift::Published;
-use publication_protocol::driver::verdict::{Outcome, Ports, look_extended, pass};
+use publication_protocol::driver::verdict::Waits;
+use publication_protocol::driver::verdict::{Outcome, Ports, inspect, pass};
 use publication_protocol::driver::{End, Memory};
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::limits::SET_STANDSTILL_MS;
@@ -188,11 +189,10 @@ fn a_guest_is_held_and_freed_without_a_trace() {
         (world, host)
     };
     let (world, mut host) = prepare();
-    let seen =
-        || record(&world, first).map(|(r, extension)| (Published::of(&r, &extension), r.recent_with_self(4)));
+    let seen = || record(&world, first).map(|r| (Published::of(&r), r.recent_with_self(4)));
     let (before, calls_before) = (seen(), world.lock().calls);
     assert_eq!(host.pass_alone(&world).unwrap().report.end, End::Succeeded);
-    let ends = by_key().map(|target| record(&world, target).unwrap().0.phase);
+    let ends = by_key().map(|target| record(&world, target).unwrap().phase);
     assert_eq!(
         (ends, seen(), world.publications()),
         ([Phase::Released, Phase::Completed, Phase::Released], before, 2)
@@ -229,7 +229,7 @@ fn a_missing_guest_is_named() {
 fn decide(world: &World, target: &str, decision: Decision) -> Outcome {
     let (w, name, mut memory) = (Worker::new(world), bed::slot_name(target), Memory::default());
     let ports = Ports { control: &w, catalog: &w, ddl: &w, processes: &w, environment: &w };
-    let (afresh, _) = finish(look_extended(&name, DEADLINES, &mut memory, &ports)).unwrap().unwrap().unwrap();
+    let afresh = finish(inspect(&name, DEADLINES, &mut memory, &ports)).unwrap().unwrap().unwrap();
     let verdict = Verdict {
         uid: "v".into(),
         operation: afresh.slot.record.operation,
@@ -237,7 +237,7 @@ fn decide(world: &World, target: &str, decision: Decision) -> Outcome {
         evidence: afresh.digest(),
     };
     world.advance(DEADLINES.visibility_wait_ms() + 1);
-    finish(pass(&name, &verdict, DEADLINES, &mut memory, &ports)).unwrap()
+    finish(pass(&name, &verdict, DEADLINES, &mut memory, &Waits::default(), &ports)).unwrap()
 }
 
 // proves: S-2, J-2

@@ -7,7 +7,7 @@ use super::{COMPLETED, actions};
 use crate::support::build::DEADLINES;
 use crate::support::ports::Worker;
 use crate::support::world::{Fault, World};
-use publication_protocol::driver::verdict::{Outcome, Ports, look_extended, pass_repair};
+use publication_protocol::driver::verdict::{Outcome, Ports, inspect, pass_repair};
 use publication_protocol::driver::{End, Memory};
 use publication_protocol::receipt::verify_set;
 use publication_protocol::record::{Direction, Orderer};
@@ -21,13 +21,12 @@ fn revert(world: &World, target: &str) -> Outcome {
 fn revert_by(uid: &str, world: &World, target: &str) -> Outcome {
     let (w, name, mut memory) = (Worker::new(world), bed::slot_name(target), Memory::default());
     let ports = Ports { control: &w, catalog: &w, ddl: &w, processes: &w, environment: &w };
-    let (afresh, extension) =
-        finish(look_extended(&name, DEADLINES, &mut memory, &ports)).unwrap().unwrap().unwrap();
+    let afresh = finish(inspect(&name, DEADLINES, &mut memory, &ports)).unwrap().unwrap().unwrap();
     let verdict =
         RepairVerdict::new(uid.into(), afresh.slot.record.operation, Direction::Revert, afresh.digest());
-    let outcome = finish(pass_repair(&name, &verdict, DEADLINES, &mut memory, &ports)).unwrap().0;
+    let outcome = finish(pass_repair(&name, &verdict, DEADLINES, &mut memory, &ports)).unwrap();
     if matches!(outcome, Outcome::Applied(_)) {
-        assert!(plan(&afresh, &extension, Direction::Revert).unwrap().whole_set);
+        assert!(plan(&afresh, Direction::Revert).unwrap().whole_set);
     }
     outcome
 }
@@ -101,7 +100,7 @@ fn a_revert_that_has_used_its_attempts_goes_on_after_another_verdict() {
     assert_eq!((set.run(&world).set.report.end, world.at("a")[1]), (End::Stalled, Some(NEW[0])));
 
     assert!(matches!(revert_by("again", &world, "a"), Outcome::Applied(_)));
-    assert_eq!(bed::record(&world, "a").unwrap().1.repair.unwrap().ordered_by, Orderer::Set);
+    assert_eq!(bed::record(&world, "a").unwrap().extension.repair.unwrap().ordered_by, Orderer::Set);
     assert_eq!((set.run(&world).set.report.end, live(&world)), (End::Failed, OLD));
     assert_eq!(verify_set(&set.receipt()), []);
 }
@@ -128,8 +127,7 @@ fn a_revert_is_refused_before_the_commit_and_after_the_second_decision() {
     let is_refused = |outcome: Outcome| matches!(outcome, Outcome::Refused(finding) if finding.rule == "S-4");
     assert!(is_refused(revert(&killed_when("set", bed::all_prepared).0, "b")));
     let decided = |world: &World| {
-        bed::record(world, by_key()[0])
-            .is_some_and(|(_, extension)| extension.set.unwrap().ending().is_some())
+        bed::record(world, by_key()[0]).is_some_and(|record| record.extension.set.unwrap().ending().is_some())
     };
     let (world, mut set) = killed_when("set", decided);
     assert!(TARGETS.iter().all(|target| is_refused(revert(&world, target))));

@@ -5,7 +5,7 @@ use crate::support::build::{CANDIDATE, TARGET, healthy, names};
 use crate::support::facts::{one, says, unobstructed};
 use crate::support::shards::{TWO_BY_TWO, alter, sharded, spread_facts};
 use publication_protocol::admission::preflight::{Accepted, PreflightAnswer, Subject};
-use publication_protocol::admission::{Admitted, Terms, admit_with, inventory};
+use publication_protocol::admission::{Admitted, Terms, admit, inventory};
 use publication_protocol::observation::generation::{GenerationIdentity, TableFact, TableRow, identify};
 use publication_protocol::observation::members::MembersAnswer;
 use publication_protocol::types::canonical::Digest;
@@ -19,7 +19,7 @@ const THIRD: &str = "h3:9000 (shard 2, replica 1)";
 const FOURTH: &str = "h4:9000 (shard 2, replica 2)";
 
 fn admitted(answer: &MembersAnswer) -> Result<Admitted, Vec<Finding>> {
-    admit_with(&names(), TEN, false, &Terms::default(), answer)
+    admit(&names(), TEN, false, &Terms::default(), answer)
 }
 
 /// The one finding, which has a remedy.
@@ -54,7 +54,7 @@ fn preflight(admitted: &Admitted, change: impl Fn(&mut PreflightAnswer)) -> Vec<
     let mut facts = unobstructed(4, true);
     spread_facts(TWO_BY_TWO, &mut facts);
     change(&mut facts);
-    Subject::of_admitted(admitted).judge(&names(), &Accepted::default(), &facts)
+    Subject::of(admitted).judge(&names(), &Accepted::default(), &facts)
 }
 
 // proves: P-1, B-1
@@ -149,11 +149,11 @@ fn plain_tables_need_a_shard_of_one_member() {
         says(&findings[1], &["not a Replicated*MergeTree", "h2:9000 (shard 1, replica 2)"]);
         let mut terms = Terms::default();
         terms.unreplicated_targets = true;
-        assert_eq!(admit_with(&names(), TEN, false, &terms, &answer).is_ok(), name == TARGET);
+        assert_eq!(admit(&names(), TEN, false, &terms, &answer).is_ok(), name == TARGET);
         // Plain on one replica and replicated on the other is a half-finished swap, whatever is accepted.
         let mut answer = sharded(&[2, 1]);
         alter(&mut answer, &[1], name, plain);
-        assert!(admit_with(&names(), TEN, false, &terms, &answer).is_err());
+        assert!(admit(&names(), TEN, false, &terms, &answer).is_err());
     }
 }
 
@@ -166,7 +166,7 @@ fn a_table_of_all_members_replaces_plain_shards_only_if_the_platform_accepts() {
     refused(&answer, ErrorCode::CandidateInvalid, "P-1", &["a separate table on each shard"]);
     let mut terms = Terms::default();
     terms.unreplicated_targets = true;
-    assert_eq!(admit_with(&names(), TEN, false, &terms, &answer).unwrap().row_count, 10);
+    assert_eq!(admit(&names(), TEN, false, &terms, &answer).unwrap().row_count, 10);
 }
 
 // proves: P-1, A-4
@@ -215,7 +215,7 @@ fn an_empty_shard_waits_unless_it_is_meant() {
     let mut answer = sharded(TWO_BY_TWO);
     answer.members[2..].iter_mut().for_each(|member| member.count = Some(0));
     let mut terms = Terms::default();
-    let bound = admit_with(&names(), SOME, false, &terms, &answer).unwrap();
+    let bound = admit(&names(), SOME, false, &terms, &answer).unwrap();
     let finding = one(preflight(&bound, |_| {}));
     assert_eq!((finding.severity, finding.rule), (Severity::Wait, "P-2"));
     says(&finding, &["is empty on", THIRD]);
@@ -225,15 +225,12 @@ fn an_empty_shard_waits_unless_it_is_meant() {
     assert_eq!(preflight(&bound, was_empty), []);
     // `plan` says the same as a pass.
     let seen = Subject::seen(&names(), false, &answer).unwrap();
-    assert_eq!(seen.clone().under(SOME, &terms), Subject::of_admitted(&bound));
+    assert_eq!(seen.clone().under(SOME, &terms), Subject::of(&bound));
     terms.allow_empty_shards = true;
-    let allowed = admit_with(&names(), SOME, false, &terms, &answer).unwrap();
-    assert_eq!(
-        (preflight(&allowed, |_| {}), seen.under(SOME, &terms)),
-        (vec![], Subject::of_admitted(&allowed))
-    );
+    let allowed = admit(&names(), SOME, false, &terms, &answer).unwrap();
+    assert_eq!((preflight(&allowed, |_| {}), seen.under(SOME, &terms)), (vec![], Subject::of(&allowed)));
     answer.members.iter_mut().for_each(|member| member.count = Some(0));
-    let nothing = admit_with(&names(), RowExpectation::Exact(0), false, &Terms::default(), &answer).unwrap();
+    let nothing = admit(&names(), RowExpectation::Exact(0), false, &Terms::default(), &answer).unwrap();
     assert_eq!(preflight(&nothing, |_| {}), []);
 }
 

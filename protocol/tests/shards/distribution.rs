@@ -167,8 +167,11 @@ fn pass(shards: &Shards, tracker: &mut Tracker) -> Report {
     let worker = &shards.worker;
     let ports = Ports { control: worker, catalog: shards, ddl: worker, owners: worker, environment: worker };
     let intent = Intent { witnessed: worker.world.lock().witnesses.get(&worker.uid).copied(), ..intent() };
-    let request =
-        Request { object: &ObjectState::default(), intent, terms: terms(), inputs_digest: String::new() };
+    let request = Request {
+        object: &ObjectState::default(),
+        intent: Intent { terms: terms(), ..intent },
+        inputs_digest: String::new(),
+    };
     futures::executor::block_on(reconcile(request, tracker, &ports, || None, |_| {})).report
 }
 

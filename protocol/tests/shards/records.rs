@@ -8,41 +8,35 @@ use crate::support::shards::{TWO_BY_TWO, alter, sharded, sharded_world};
 use crate::support::verdicts::{make_private, served, slot_name, swap_with_private};
 use crate::support::world::{Fault, World};
 use futures::executor::block_on;
-use publication_protocol::admission::revalidation::{Revalidation, revalidate_with};
+use publication_protocol::admission::revalidation::{Revalidation, revalidate};
 use publication_protocol::admission::{Terms, inventory};
-use publication_protocol::driver::verdict::{Outcome, Ports, look_extended};
+use publication_protocol::driver::verdict::{Outcome, Ports, inspect};
 use publication_protocol::driver::{End, Memory};
 use publication_protocol::observation::generation::GenerationIdentity;
 use publication_protocol::observation::members::MembersAnswer;
-use publication_protocol::receipt::{
-    Document, ExtendedDocument, Scene, compare_extended, of_extended, verify_extended,
-};
-use publication_protocol::record::{Extension, Record};
+use publication_protocol::receipt::{Document, Scene, compare, of, verify};
+use publication_protocol::record::Record;
 use publication_protocol::strategy::exchange::classify::Classification;
-use publication_protocol::strategy::exchange::replica::{MemberState, observe_extended};
+use publication_protocol::strategy::exchange::replica::{MemberState, observe};
 use publication_protocol::types::canonical::Digest;
 use publication_protocol::types::finding::Finding;
-use publication_protocol::verdict::{Afresh, Decision, Verdict, judge_extended};
+use publication_protocol::verdict::{Decision, Inspection, Verdict, judge};
 
-fn see(world: &World) -> (Afresh, Extension) {
+fn see(world: &World) -> Inspection {
     let w = Worker::new(world);
     let ports = Ports { control: &w, catalog: &w, ddl: &w, processes: &w, environment: &w };
-    block_on(look_extended(&slot_name(), DEADLINES, &mut Memory::default(), &ports)).unwrap().unwrap()
+    block_on(inspect(&slot_name(), DEADLINES, &mut Memory::default(), &ports)).unwrap().unwrap()
 }
 
-fn verdict(afresh: &Afresh, decision: Decision) -> Verdict {
+fn verdict(afresh: &Inspection, decision: Decision) -> Verdict {
     let operation = afresh.slot.record.operation;
     Verdict { uid: format!("verdict {decision:?}"), operation, decision, evidence: afresh.digest() }
 }
 
 /// What the verdict would store, which must be read back as it is.
-fn judged(
-    afresh: &Afresh,
-    extension: &Extension,
-    decision: Decision,
-) -> Result<(Record, Extension), Finding> {
-    let next = judge_extended(&verdict(afresh, decision), afresh, extension, now(9))?;
-    assert_eq!(Record::decode_extended(&next.0.encode_extended(&next.1)).as_ref(), Ok(&next));
+fn judged(afresh: &Inspection, decision: Decision) -> Result<Record, Finding> {
+    let next = judge(&verdict(afresh, decision), afresh, now(9))?;
+    assert_eq!(Record::decode(&next.encode()).as_ref(), Ok(&next));
     Ok(next)
 }
 
@@ -56,17 +50,17 @@ fn partial() -> World {
     world
 }
 
-fn states(record: &Record, extension: &Extension, answer: &MembersAnswer) -> Vec<&'static str> {
-    observe_extended(record, extension, answer).0.values().map(MemberState::as_str).collect()
+fn states(record: &Record, answer: &MembersAnswer) -> Vec<&'static str> {
+    observe(record, answer).0.values().map(MemberState::as_str).collect()
 }
 
-pub fn receipt_of_two_shards() -> (World, ExtendedDocument) {
+pub fn receipt_of_two_shards() -> (World, Document) {
     let world = sharded_world(TWO_BY_TWO, true);
     let mut operator = Operator::default();
     let done =
         (0..9).map(|_| operator.pass(&world, &intent())).find(|c| c.report.end == End::Succeeded).unwrap();
     let scene = Scene::of_report(&done.report, "p/c".into(), "0", world.lock().now.wall_ms).unwrap();
-    let receipt = of_extended(scene, &done.extension, None);
+    let receipt = of(scene, None);
     (world, receipt)
 }
 
@@ -85,9 +79,9 @@ fn every_shape_is_published_with_each_members_own_tables() {
                 .iter()
                 .all(|m| m.tables.values().eq([&NEW]) && m.tables.contains_key(TARGET))
         );
-        let (afresh, extension) = see(&world);
-        assert_eq!(extension.is_empty(), shape == [1]);
-        assert_eq!(extension.groups(&afresh.slot.record.payload).len(), shape.len());
+        let afresh = see(&world);
+        assert_eq!(afresh.slot.record.extension.is_empty(), shape == [1]);
+        assert_eq!(afresh.slot.record.groups().len(), shape.len());
     }
 }
 
@@ -118,13 +112,13 @@ fn tables_that_differ_are_not_written_in_the_old_format() {
 // proves: P-2, P-3, D-1
 #[test]
 fn the_last_check_looks_at_every_member() {
-    let (mut record, extension) = Record::decode_extended(&partial().lock().slot[0].row).unwrap();
+    let mut record = Record::decode(&partial().lock().slot[0].row).unwrap();
     record.payload.rows =
         publication_protocol::types::identity::RowExpectation::Between { min: 1, max: None };
     let changed = |change: &dyn Fn(&mut MembersAnswer)| {
         let mut answer = sharded(TWO_BY_TWO);
         change(&mut answer);
-        match revalidate_with(&record, &extension, false, &Terms::default(), &answer) {
+        match revalidate(&record, false, &Terms::default(), &answer) {
             Revalidation::Holds => String::new(),
             Revalidation::Changed(finding) | Revalidation::Unreadable(finding) => finding.message,
         }
@@ -144,15 +138,13 @@ fn the_last_check_looks_at_every_member() {
 // proves: P-3, F, G-2
 #[test]
 fn another_members_table_is_a_foreign_one() {
-    let (Afresh { slot, mut members, .. }, extension) = see(&partial());
-    assert_eq!(states(&slot.record, &extension, &members), ["Committed", "Committed", "Pending", "Pending"]);
+    let Inspection { slot, mut members, .. } = see(&partial());
+    assert_eq!(states(&slot.record, &members), ["Committed", "Committed", "Pending", "Pending"]);
     members.members[3].tables = members.members[0].tables.clone();
-    assert_eq!(states(&slot.record, &extension, &members)[3], "Unknown");
+    assert_eq!(states(&slot.record, &members)[3], "Unknown");
     // The same replica number in another shard is another row.
     members.members[2].view = members.members[0].view.clone();
-    assert!(
-        observe_extended(&slot.record, &extension, &members).1.unwrap().0.contains("(shard 2, replica 1)")
-    );
+    assert!(observe(&slot.record, &members).1.unwrap().0.contains("(shard 2, replica 1)"));
 }
 
 // proves: P-3, J-2
@@ -161,15 +153,15 @@ fn a_verdict_needs_every_shard_and_keeps_the_extension() {
     for (decision, by_hand) in [(Decision::Committed, [2, 3]), (Decision::NotApplied, [0, 1])] {
         let world = partial();
         make_private(&world);
-        let decide = || served(&world, &verdict(&see(&world).0, decision.clone()));
-        let before = see(&world).1;
+        let decide = || served(&world, &verdict(&see(&world), decision.clone()));
+        let before = see(&world).slot.record.extension;
         for member in by_hand {
             assert!(matches!(decide(), Outcome::Refused(finding) if finding.rule == "J-2"));
             swap_with_private(&world, member);
         }
         assert!(matches!(decide(), Outcome::Applied(_)));
-        let (afresh, after) = see(&world);
-        assert_eq!((afresh.slot.record.phase.is_final(), after), (true, before));
+        let after = see(&world).slot.record;
+        assert_eq!((after.phase.is_final(), after.extension), (true, before));
     }
 }
 
@@ -177,15 +169,15 @@ fn a_verdict_needs_every_shard_and_keeps_the_extension() {
 #[test]
 fn a_new_server_is_bound_to_the_tables_of_its_shard() {
     let rebound = |like: usize| {
-        let (mut afresh, extension) = see(&partial());
+        let mut afresh = see(&partial());
         let tables = afresh.members.members[like].tables.clone();
         let replaced = &mut afresh.members.members[2];
         (replaced.server_uuid, replaced.tables) = (server(9), tables);
         let now = inventory("c", false, &afresh.members).unwrap();
         afresh.inventory = Ok(now.clone());
-        let (record, next) = judged(&afresh, &extension, Decision::Rebound(now.digest()))?;
-        assert_eq!(next.tables_of(&record.payload, &server(9)), extension.by_member[like]);
-        assert_eq!(next.by_member[..2], extension.by_member[..2]);
+        let next = judged(&afresh, Decision::Rebound(now.digest()))?;
+        assert_eq!(next.tables_of(&server(9)), afresh.slot.record.extension.by_member[like]);
+        assert_eq!(next.extension.by_member[..2], afresh.slot.record.extension.by_member[..2]);
         Ok::<_, Finding>(())
     };
     assert_eq!((rebound(2), rebound(3)), (Ok(()), Ok(())));
@@ -195,32 +187,30 @@ fn a_new_server_is_bound_to_the_tables_of_its_shard() {
 // proves: P-3, J-5
 #[test]
 fn each_members_tables_are_rebaselined() {
-    let (mut afresh, extension) = see(&partial());
-    assert!(judged(&afresh, &extension, Decision::Rebaselined).is_err());
+    let mut afresh = see(&partial());
+    assert!(judged(&afresh, Decision::Rebaselined).is_err());
     let reprint = |it: &mut GenerationIdentity| it.engine_digest = Digest::of_bytes(b"printed differently");
     alter(&mut afresh.members, &[2, 3], TARGET, reprint);
-    let (record, next) = judged(&afresh, &extension, Decision::Rebaselined).unwrap();
-    assert_eq!(states(&record, &next, &afresh.members), ["Committed", "Committed", "Pending", "Pending"]);
+    let next = judged(&afresh, Decision::Rebaselined).unwrap();
+    assert_eq!(states(&next, &afresh.members), ["Committed", "Committed", "Pending", "Pending"]);
 }
 
 // proves: P-3, G-5
 #[test]
 fn a_receipt_shows_and_covers_each_members_tables() {
     let (world, receipt) = receipt_of_two_shards();
-    let (afresh, extension) = see(&world);
+    let afresh = see(&world);
     assert_eq!(
-        (verify_extended(&receipt), afresh.slot.record.payload.receipt),
+        (verify(&receipt), afresh.slot.record.payload.receipt),
         (vec![], Some(receipt.account_digest))
     );
-    assert_eq!(ExtendedDocument::parse(&receipt.to_json()).as_ref(), Ok(&receipt));
-    assert_eq!(Document::parse(&receipt.to_json()).unwrap_err().name, "UnknownSchema");
+    assert_eq!(Document::parse(&receipt.to_json()).as_ref(), Ok(&receipt));
     for (seen, member) in receipt.observed.as_ref().unwrap().members.iter().zip(&afresh.members.members) {
         assert_eq!(seen.after.as_ref().unwrap().digest, member.tables[TARGET].identity().unwrap().digest());
     }
-    let flaws =
-        |receipt: &ExtendedDocument| Vec::from_iter(verify_extended(receipt).iter().map(|flaw| flaw.name));
-    let live = |receipt: &ExtendedDocument, members: &MembersAnswer| {
-        let live = compare_extended(receipt, Some(&afresh.slot), &extension, members);
+    let flaws = |receipt: &Document| Vec::from_iter(verify(receipt).iter().map(|flaw| flaw.name));
+    let live = |receipt: &Document, members: &MembersAnswer| {
+        let live = compare(receipt, Some(&afresh.slot), members);
         Vec::from_iter(live.contradicted.iter().chain(&live.drifted).map(ToString::to_string)).join("; ")
     };
     assert_eq!(live(&receipt, &afresh.members), "");

@@ -6,7 +6,8 @@ use crate::sim::run::Simulation;
 use crate::support::build::root;
 use crate::support::ports::Worker;
 use futures::task::noop_waker;
-use publication_protocol::driver::verdict::{Outcome, Ports, SlotName, look, pass};
+use publication_protocol::driver::verdict::Waits;
+use publication_protocol::driver::verdict::{Outcome, Ports, SlotName, inspect, pass};
 use publication_protocol::driver::{Memory, Requeue};
 use publication_protocol::record::Record;
 use publication_protocol::sql::parse::{Ddl, Statement, TableName};
@@ -84,7 +85,7 @@ async fn serve(
     let ports = Ports { control: w, catalog: w, ddl: w, processes: w, environment: w };
     let verdict = match verdict {
         Some(verdict) => verdict,
-        None => match look(&name, DEADLINES, &mut memory, &ports).await {
+        None => match inspect(&name, DEADLINES, &mut memory, &ports).await {
             Ok(Some(afresh)) => {
                 let (operation, decision) = wanted;
                 Verdict { uid, operation, decision, evidence: afresh.digest() }
@@ -92,7 +93,7 @@ async fn serve(
             _ => return Served { verdict: None, outcome: None, memory },
         },
     };
-    let outcome = pass(&name, &verdict, DEADLINES, &mut memory, &ports).await;
+    let outcome = pass(&name, &verdict, DEADLINES, &mut memory, &Waits::default(), &ports).await;
     Served { verdict: Some(verdict), outcome: Some(outcome), memory }
 }
 

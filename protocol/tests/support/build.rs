@@ -1,5 +1,6 @@
 //! Builders: small numbers stand for servers and generations.
 
+use publication_protocol::admission::Terms;
 use publication_protocol::authority::Now;
 use publication_protocol::authority::control_table::FacadeBinding;
 use publication_protocol::driver::intent::Intent;
@@ -7,7 +8,7 @@ use publication_protocol::observation::generation::{GenerationIdentity, TableFac
 use publication_protocol::observation::inventory::{ClusterRow, Inventory, Member};
 use publication_protocol::observation::members::{Health, MemberAnswer, MembersAnswer};
 use publication_protocol::observation::queue::{Binding, ExceptionText, QueueRow, Receipt};
-use publication_protocol::record::{Dispatch, Owner, Payload, Record, SCHEMA_VERSION};
+use publication_protocol::record::{Dispatch, Extension, Owner, Payload, Record, SCHEMA_VERSION};
 use publication_protocol::sql::parse::{Ddl, Statement, TableName};
 use publication_protocol::types::canonical::{Canonical, Digest};
 use publication_protocol::types::identity::{
@@ -116,6 +117,7 @@ pub fn intent_of(uid: &str, names: Names) -> Intent {
         owner: Owner { uid: uid.into(), ..owner() },
         declared_internal_replication: false,
         accepted: publication_protocol::admission::preflight::Accepted::default(),
+        terms: Terms::default(),
         deadlines: DEADLINES,
         deleted: false,
         deadline_passed: false,
@@ -172,6 +174,7 @@ pub fn prepared(members: u32, predecessor: bool) -> Record {
             error: None,
             receipt: None,
         },
+        extension: Extension::default(),
     }
 }
 

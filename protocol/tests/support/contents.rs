@@ -101,8 +101,11 @@ impl Contents {
                 owners: &worker,
                 environment: &worker,
             };
-            let request =
-                Request { object: &ObjectState::default(), intent, terms, inputs_digest: String::new() };
+            let request = Request {
+                object: &ObjectState::default(),
+                intent: Intent { terms, ..intent },
+                inputs_digest: String::new(),
+            };
             reconcile(request, &mut Tracker::default(), &ports, || None, |_| {}).await
         })
     }

@@ -34,7 +34,7 @@ pub struct Entry {
 impl Inner {
     pub fn judge_entry(&mut self, token: &str, statement: &Statement) {
         let authorised = self.slot.iter().any(|row| {
-            let (record, _) = Record::decode_extended(&row.row).expect("decodable");
+            let record = Record::decode(&row.row).expect("decodable");
             record.last_dispatch().is_some_and(|d| {
                 d.token.as_str() == token && record.statement(d) == *statement && d.receipt.is_none()
             }) && row.row.phase.ends_with("DISPATCHING")

@@ -1,11 +1,12 @@
 //! Preflight facts of members with nothing in the way.
 
 use super::build::{CANDIDATE, OLD, TARGET, admissible, generation, names, server};
+use publication_protocol::admission::Terms;
 use publication_protocol::admission::preflight::{
     Accepted, DependentKind, Grant, Limits, MemberFacts, PreflightAnswer, PreflightAsk, ReplicaSet, TableUse,
     judge,
 };
-use publication_protocol::admission::{Bound, admit};
+use publication_protocol::admission::{Admitted, admit};
 use publication_protocol::observation::generation::TableFact;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::types::finding::Finding;
@@ -77,14 +78,14 @@ pub fn is_of_candidate(ask: &PreflightAsk) -> bool {
     ask.candidate == CANDIDATE && ask.zookeeper_path != generation(OLD).zookeeper_path && !ask.backlog
 }
 
-fn bound(target: bool) -> Bound {
+fn bound(target: bool) -> Admitted {
     let mut answer = admissible(2);
     if !target {
         answer.members.iter_mut().for_each(|m| {
             m.tables.insert(TARGET.into(), TableFact::Absent);
         });
     }
-    admit(&names(), RowExpectation::Exact(10), false, &answer).expect("admitted")
+    admit(&names(), RowExpectation::Exact(10), false, &Terms::default(), &answer).expect("admitted")
 }
 
 /// What is found of two members once the facts are changed.

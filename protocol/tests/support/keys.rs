@@ -14,7 +14,7 @@ use publication_protocol::driver::publisher::{Ports, Request, reconcile};
 use publication_protocol::driver::set::{self, SetTracker};
 use publication_protocol::driver::{Conclusion, End, ObjectState, Tracker};
 use publication_protocol::observation::failure::ReadFailure;
-use publication_protocol::record::{Extension, Record, Reference, VersionedRow};
+use publication_protocol::record::{Record, Reference, VersionedRow};
 use publication_protocol::sql::parse::{Ddl, Statement, TableName};
 use publication_protocol::types::identity::{Names, target_key};
 use std::collections::BTreeMap;
@@ -108,9 +108,9 @@ impl Tables {
         (0..2).any(|at| self.keys(at, CHILD).iter().any(|key| !self.keys(at, PARENT).contains(key)))
     }
 
-    pub fn record(&self, target: &str) -> Option<(Record, Extension)> {
+    pub fn record(&self, target: &str) -> Option<Record> {
         let row = self.world.lock().others[&key(target)].last().cloned()?;
-        Some(Record::decode_extended(&row.row).expect("the record decodes"))
+        Some(Record::decode(&row.row).expect("the record decodes"))
     }
 
     /// Builds a candidate with these keys, and an object that publishes it.
@@ -155,8 +155,7 @@ impl Tables {
         for _ in 0..10 {
             let request = |it: &Object| Request {
                 object: &object,
-                intent: it.intent.clone(),
-                terms: it.terms.clone(),
+                intent: Intent { terms: it.terms.clone(), ..it.intent.clone() },
                 inputs_digest: String::new(),
             };
             let pass = set::reconcile(
@@ -191,8 +190,11 @@ impl Tables {
                 owners: &worker,
                 environment: &worker,
             };
-            let request =
-                Request { object: &ObjectState::default(), intent, terms, inputs_digest: String::new() };
+            let request = Request {
+                object: &ObjectState::default(),
+                intent: Intent { terms, ..intent },
+                inputs_digest: String::new(),
+            };
             (reconcile(request, &mut tracker, &ports, || None, |_| {}).await, tracker)
         })
     }

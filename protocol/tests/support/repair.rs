@@ -28,13 +28,13 @@ use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::generation::{NotAGeneration, TableFact};
 use publication_protocol::observation::members::{MembersAnswer, MembersAsk};
 use publication_protocol::observation::queue::QueueRow;
-use publication_protocol::receipt::{ExtendedDocument, Scene, of_extended, verify_extended};
-use publication_protocol::record::{Direction, Extension, Record};
+use publication_protocol::receipt::{Document, Scene, of, verify};
+use publication_protocol::record::{Direction, Record};
 use publication_protocol::sql::local::Local;
 use publication_protocol::sql::parse::Ddl as Text;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::identity::{CorrelationToken, ServerUuid};
-use publication_protocol::verdict::Afresh;
+use publication_protocol::verdict::Inspection;
 use publication_protocol::verdict::repair::RepairVerdict;
 use std::sync::{Mutex, MutexGuard};
 
@@ -187,7 +187,7 @@ pub struct Repairer {
     pub servers: Servers,
     pub intent: Intent,
     pub terms: Terms,
-    pub receipt: Option<ExtendedDocument>,
+    pub receipt: Option<Document>,
     tracker: Tracker,
     remembered: Remembered,
 }
@@ -223,14 +223,17 @@ impl Repairer {
         let (intent, terms) = (Intent { witnessed, ..self.intent.clone() }, self.terms.clone());
         let ports =
             Ports { control: worker, catalog: servers, ddl: servers, owners: worker, environment: worker };
-        let request =
-            Request { object: &ObjectState::default(), intent, terms, inputs_digest: String::new() };
+        let request = Request {
+            object: &ObjectState::default(),
+            intent: Intent { terms, ..intent },
+            inputs_digest: String::new(),
+        };
         let conclusion = block_on(reconcile(request, &mut self.tracker, &ports, || None, |_| {}));
         servers.world.judge();
         let now_ms = servers.world.lock().now.wall_ms;
         if let Some(scene) = Scene::of_report(&conclusion.report, "p/c".into(), "0", now_ms) {
-            let receipt = of_extended(scene, &conclusion.extension, self.receipt.as_ref());
-            assert_eq!(verify_extended(&receipt), [], "{}", receipt.to_json());
+            let receipt = of(scene, self.receipt.as_ref());
+            assert_eq!(verify(&receipt), [], "{}", receipt.to_json());
             self.receipt = Some(receipt);
         }
         conclusion
@@ -295,22 +298,22 @@ impl Repairer {
     }
 
     /// What `inspect` reads.
-    pub fn look(&self) -> (Afresh, Extension) {
+    pub fn look(&self) -> Inspection {
         let (name, ports) = (slot_name(), self.verdict_ports());
-        let found = block_on(verdict::look_extended(&name, DEADLINES, &mut Memory::default(), &ports));
+        let found = block_on(verdict::inspect(&name, DEADLINES, &mut Memory::default(), &ports));
         found.expect("everybody answers").expect("a record")
     }
 
     /// A verdict on what is there now.
     pub fn verdict(&self, direction: Direction) -> RepairVerdict {
-        let (afresh, _) = self.look();
+        let afresh = self.look();
         let uid = format!("verdict-{}", afresh.slot.version);
         RepairVerdict::new(uid, afresh.slot.record.operation, direction, afresh.digest())
     }
 
     pub fn apply(&self, verdict: &RepairVerdict) -> Outcome {
         let (name, ports) = (slot_name(), self.verdict_ports());
-        block_on(verdict::pass_repair(&name, verdict, DEADLINES, &mut Memory::default(), &ports)).0
+        block_on(verdict::pass_repair(&name, verdict, DEADLINES, &mut Memory::default(), &ports))
     }
 
     pub fn order(&self, direction: Direction) {
@@ -318,9 +321,8 @@ impl Repairer {
         assert!(matches!(outcome, Outcome::Applied(_)), "{outcome:?}");
     }
 
-    pub fn record(&self) -> (Record, Extension) {
-        Record::decode_extended(&self.servers.world.lock().slot.last().expect("a record").row)
-            .expect("decodable")
+    pub fn record(&self) -> Record {
+        Record::decode(&self.servers.world.lock().slot.last().expect("a record").row).expect("decodable")
     }
 
     /// Every member has exactly these tables.
@@ -333,9 +335,12 @@ impl Repairer {
 
     /// The old table, if any, is the target, and the new one has the repair's last name, which is returned.
     pub fn assert_reverted(&self) -> String {
-        let (record, extension) = self.record();
-        let home = extension.repair.as_ref().and_then(|repair| repair.home()).expect("a name").to_owned();
-        assert!(home != CANDIDATE && extension.repair.is_some_and(|repair| repair.is_reverted()));
+        let record = self.record();
+        let home =
+            record.extension.repair.as_ref().and_then(|repair| repair.home()).expect("a name").to_owned();
+        assert!(
+            home != CANDIDATE && record.extension.repair.as_ref().is_some_and(|repair| repair.is_reverted())
+        );
         let old = record.payload.predecessor.map(|_| (TARGET, OLD));
         self.assert_tables(&old.into_iter().chain([(home.as_str(), NEW)]).collect::<Vec<_>>());
         home

@@ -109,12 +109,7 @@ impl Operator {
         self.object.holds_slot = intent.witnessed.is_some();
         let ports =
             Ports { control: &worker, catalog: &worker, ddl: &worker, owners: &worker, environment: &worker };
-        let request = Request {
-            object: &self.object,
-            intent,
-            terms: Default::default(),
-            inputs_digest: self.inputs_digest.clone(),
-        };
+        let request = Request { object: &self.object, intent, inputs_digest: self.inputs_digest.clone() };
         let conclusion =
             futures::executor::block_on(reconcile(request, &mut self.tracker, &ports, || None, |_| {}));
         self.object.retry = conclusion.retry.clone();

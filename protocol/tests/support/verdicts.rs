@@ -6,7 +6,8 @@ use super::stepper::Stepper;
 use super::world::World;
 use futures::executor::block_on;
 use publication_protocol::driver::intent::Intent;
-use publication_protocol::driver::verdict::{Outcome, Ports, SlotName, look, pass};
+use publication_protocol::driver::verdict::Waits;
+use publication_protocol::driver::verdict::{Outcome, Ports, SlotName, inspect, pass};
 use publication_protocol::driver::{Memory, PortAnswer, PortCall};
 use publication_protocol::observation::generation::TableFact;
 use publication_protocol::observation::members::MembersAnswer;
@@ -15,7 +16,7 @@ use publication_protocol::record::{Record, Slot};
 use publication_protocol::sql::parse::{Ddl, Statement, TableName};
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::limits::Deadlines;
-use publication_protocol::verdict::{Afresh, Decision, Verdict};
+use publication_protocol::verdict::{Decision, Inspection, Verdict};
 
 /// Where a person puts what bore the candidate's name.
 pub const PRIVATE: &str = "mine_candidate";
@@ -31,15 +32,15 @@ pub fn slot_name() -> SlotName {
 }
 
 /// Everything as it is now.
-pub fn see(world: &World) -> Afresh {
+pub fn see(world: &World) -> Inspection {
     let w = Worker::new(world);
     let ports = Ports { control: &w, catalog: &w, ddl: &w, processes: &w, environment: &w };
-    let found = block_on(look(&slot_name(), DEADLINES, &mut Memory::default(), &ports));
+    let found = block_on(inspect(&slot_name(), DEADLINES, &mut Memory::default(), &ports));
     found.expect("everybody answers").expect("a slot")
 }
 
 /// Two members with this target; every other name is absent.
-pub fn afresh(record: Record, targets: [Option<u64>; 2]) -> Afresh {
+pub fn afresh(record: Record, targets: [Option<u64>; 2]) -> Inspection {
     let names = record.all_names();
     let members = [1, 2].map(|at: u32| {
         let tables: Vec<(&str, Option<u64>)> = names
@@ -48,7 +49,7 @@ pub fn afresh(record: Record, targets: [Option<u64>; 2]) -> Afresh {
             .collect();
         answer(2, at, &tables)
     });
-    Afresh {
+    Inspection {
         slot: Slot { record, version: 7 },
         rows: Some(vec![]),
         members: MembersAnswer { members: members.to_vec(), failures: vec![] },
@@ -58,7 +59,7 @@ pub fn afresh(record: Record, targets: [Option<u64>; 2]) -> Afresh {
     }
 }
 
-pub fn put(afresh: &mut Afresh, member: usize, name: &str, fact: TableFact) {
+pub fn put(afresh: &mut Inspection, member: usize, name: &str, fact: TableFact) {
     afresh.members.members[member].tables.insert(name.into(), fact);
 }
 
@@ -83,7 +84,7 @@ pub async fn serve(world: &World, verdict: &Verdict, memory: &mut Memory) -> Out
 pub async fn serve_under(world: &World, verdict: &Verdict, memory: &mut Memory, today: Deadlines) -> Outcome {
     let w = Worker::new(world);
     let ports = Ports { control: &w, catalog: &w, ddl: &w, processes: &w, environment: &w };
-    pass(&slot_name(), verdict, today, memory, &ports).await
+    pass(&slot_name(), verdict, today, memory, &Waits::default(), &ports).await
 }
 
 /// Passes over a verdict until it is applied or refused, or has waited for longer than every deadline.

@@ -285,10 +285,7 @@ impl World {
 
     pub fn record(&self) -> Option<Record> {
         let inner = self.lock();
-        inner
-            .slot
-            .last()
-            .map(|row| Record::decode_extended(&row.row).expect("the world holds decodable records").0)
+        inner.slot.last().map(|row| Record::decode(&row.row).expect("the world holds decodable records"))
     }
 
     pub fn phase(&self) -> Option<Phase> {

@@ -13,7 +13,7 @@ use publication_protocol::types::canonical::Digest;
 use publication_protocol::types::identity::Action;
 use publication_protocol::types::phase::Phase;
 use publication_protocol::verdict::evidence::{queue_digest, tokens};
-use publication_protocol::verdict::{Afresh, Decision, Verdict, judge};
+use publication_protocol::verdict::{Decision, Inspection, Verdict, judge};
 
 fn unfinished(record: &Record, at: u32) -> QueueRow {
     queue_row(record, record.last_dispatch().unwrap(), at, None)
@@ -24,7 +24,7 @@ fn unfinished(record: &Record, at: u32) -> QueueRow {
 fn the_digest_is_independent_of_order_times_and_health() {
     let record = record_in(Phase::InProgress, 2);
     let rows = vec![unfinished(&record, 1), unfinished(&record, 2)];
-    let base = Afresh { rows: Some(rows), ..afresh(record, [Some(OLD); 2]) };
+    let base = Inspection { rows: Some(rows), ..afresh(record, [Some(OLD); 2]) };
     let mut same = base.clone();
     same.members.members.reverse();
     same.members.members.iter_mut().for_each(|member| member.view.reverse());
@@ -48,9 +48,9 @@ fn the_digest_is_independent_of_order_times_and_health() {
 fn the_digest_changes_with_everything_that_a_decision_rests_on() {
     let record = record_in(Phase::DropPending, 2);
     let rows = vec![unfinished(&record, 1), unfinished(&record, 2)];
-    let base = Afresh { rows: Some(rows), ..afresh(record, [Some(NEW); 2]) };
-    let mut changes: Vec<(&str, Afresh)> = Vec::new();
-    let mut change = |what, how: &dyn Fn(&mut Afresh)| {
+    let base = Inspection { rows: Some(rows), ..afresh(record, [Some(NEW); 2]) };
+    let mut changes: Vec<(&str, Inspection)> = Vec::new();
+    let mut change = |what, how: &dyn Fn(&mut Inspection)| {
         let mut changed = base.clone();
         how(&mut changed);
         changes.push((what, changed));

@@ -13,9 +13,9 @@ use publication_protocol::types::canonical::Digest;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::Severity;
 use publication_protocol::types::phase::Phase;
-use publication_protocol::verdict::{Afresh, Decision, Verdict, judge};
+use publication_protocol::verdict::{Decision, Inspection, Verdict, judge};
 
-fn judged(afresh: &Afresh, decision: Decision) -> Result<Record, String> {
+fn judged(afresh: &Inspection, decision: Decision) -> Result<Record, String> {
     let operation = afresh.slot.record.operation;
     let verdict = Verdict { uid: "v".into(), operation, decision, evidence: afresh.digest() };
     judge(&verdict, afresh, now(9)).map_err(|finding| {
@@ -24,7 +24,7 @@ fn judged(afresh: &Afresh, decision: Decision) -> Result<Record, String> {
     })
 }
 
-fn ends(afresh: &Afresh, decision: Decision) -> Option<Phase> {
+fn ends(afresh: &Inspection, decision: Decision) -> Option<Phase> {
     judged(afresh, decision).ok().map(|record| record.phase)
 }
 
@@ -96,7 +96,7 @@ fn unfinished(record: &Record, at: u32) -> QueueRow {
 #[test]
 fn the_queue_must_be_readable_and_finished_on_every_member() {
     let record = record_in(Phase::Dispatching, 2);
-    let with = |rows: Option<Vec<QueueRow>>| Afresh { rows, ..afresh(record.clone(), [Some(OLD); 2]) };
+    let with = |rows: Option<Vec<QueueRow>>| Inspection { rows, ..afresh(record.clone(), [Some(OLD); 2]) };
     assert_eq!(ends(&with(None), Decision::NotApplied), None);
     let finished = |at| queue_row(&record, record.last_dispatch().unwrap(), at, Some(60));
     assert_eq!(ends(&with(Some(vec![finished(1), unfinished(&record, 2)])), Decision::NotApplied), None);
@@ -112,7 +112,7 @@ fn the_queue_must_be_readable_and_finished_on_every_member() {
     assert!(ends(&with(Some(vec![finished(1), finished(2), stranger])), Decision::NotApplied).is_some());
     let ended = judged(&with(Some(vec![finished(1), finished(2)])), Decision::NotApplied).unwrap();
     assert!(ended.fences().is_empty(), "its receipt came with the verdict");
-    let early = Afresh { deadlines_past: false, ..with(Some(vec![])) };
+    let early = Inspection { deadlines_past: false, ..with(Some(vec![])) };
     assert_eq!(ends(&early, Decision::NotApplied), None);
 }
 
@@ -146,7 +146,7 @@ fn nothing_moved_needs_no_rename() {
         for member in [0, 1] {
             put(&mut found, member, CANDIDATE, crate::support::build::fact(NEW, 1));
         }
-        Afresh { rows: Some(rows.to_vec()), deadlines_past: false, ..found }
+        Inspection { rows: Some(rows.to_vec()), deadlines_past: false, ..found }
     };
     for phase in [Phase::Dispatching, Phase::InProgress] {
         let found = pending(record_in(phase, 2), [Some(60), Some(123)]);
@@ -202,7 +202,7 @@ fn names_are_cleared_one_by_one() {
     let next = judged(&found, Decision::NameCleared(CANDIDATE.into())).unwrap();
     assert_eq!(next.fences().iter().map(|f| f.name.as_str()).collect::<Vec<_>>(), [RETIRED]);
     assert!(judged(&found, Decision::NameCleared(RETIRED.into())).unwrap_err().contains("unfinished"));
-    let busy = Afresh { running: Some(true), ..afresh(record, [Some(NEW); 2]) };
+    let busy = Inspection { running: Some(true), ..afresh(record, [Some(NEW); 2]) };
     assert!(judged(&busy, Decision::NameCleared(CANDIDATE.into())).unwrap_err().contains("still running"));
 }
 
@@ -284,9 +284,9 @@ fn evidence_that_could_not_all_be_read_is_waited_for() {
     let evidence = Digest::of_bytes(b"something else");
     let operation = found.slot.record.operation;
     let verdict = Verdict { uid: "v".into(), operation, decision: Decision::NotApplied, evidence };
-    let severity = |found: &Afresh| judge(&verdict, found, now(9)).unwrap_err().severity;
+    let severity = |found: &Inspection| judge(&verdict, found, now(9)).unwrap_err().severity;
     assert_eq!(severity(&found), Severity::Block);
-    assert_eq!(severity(&Afresh { rows: None, ..found.clone() }), Severity::Wait);
+    assert_eq!(severity(&Inspection { rows: None, ..found.clone() }), Severity::Wait);
     let mut silent = found;
     silent.members.failures.push(("h2:8443".into(), ReadFailure::Unavailable));
     assert_eq!(severity(&silent), Severity::Wait);

@@ -8,6 +8,7 @@ use crate::support::verdicts::{held_up, see, served, slot_name, verdict};
 use crate::support::world::World;
 use futures::task::noop_waker;
 use publication_protocol::driver::Memory;
+use publication_protocol::driver::verdict::Waits;
 use publication_protocol::driver::verdict::{Outcome, Ports, pass};
 use publication_protocol::record::{Record, VersionedRow};
 use publication_protocol::types::code::ErrorCode;
@@ -29,10 +30,10 @@ fn failed_unchanged() -> World {
 fn interrupted(world: &World, decision: Decision, mut between: impl FnMut(&World)) -> Outcome {
     let wanted = verdict(world, decision);
     let w = Worker::yielding(world);
-    let (name, mut memory) = (slot_name(), Memory::default());
+    let (name, mut memory, waits) = (slot_name(), Memory::default(), Waits::default());
     let ports = Ports { control: &w, catalog: &w, ddl: &w, processes: &w, environment: &w };
     let mut pass: Pin<Box<dyn Future<Output = Outcome> + '_>> =
-        Box::pin(pass(&name, &wanted, DEADLINES, &mut memory, &ports));
+        Box::pin(pass(&name, &wanted, DEADLINES, &mut memory, &waits, &ports));
     loop {
         match pass.as_mut().poll(&mut Context::from_waker(&noop_waker())) {
             Poll::Ready(outcome) => return outcome,

@@ -119,7 +119,7 @@ async fn add_tables(
 ) -> Result<(), Finding> {
     let placed = if missing.is_empty() { Vec::new() } else { records::placed(connection).await? };
     let is_placed = |name: &TableName| {
-        placed.iter().map(|(record, _)| &record.payload.names).any(|placed| {
+        placed.iter().map(|record| &record.payload.names).any(|placed| {
             let rest = name.table.strip_prefix(&placed.target).filter(|_| name.database == placed.database);
             rest.is_some_and(|rest| rest.is_empty() || rest.starts_with("__"))
         })

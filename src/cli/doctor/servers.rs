@@ -307,7 +307,7 @@ fn grants(checkup: &Checkup, object: &PublicationCluster, servers: &[ServerProbe
     let to = Grantee { user: None, databases: &databases, facade: &facade };
     let findings = checkup.grants.iter().flat_map(|answer| match answer {
         Ok((server, grants)) => {
-            preflight::cluster_rights_with(&to, !control_is_replicated(servers), grants, &member(server))
+            preflight::cluster_rights(&to, !control_is_replicated(servers), grants, &member(server))
         }
         Err(failed) => unread(failed, &to).into_iter().collect(),
     });

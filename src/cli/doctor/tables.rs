@@ -64,7 +64,7 @@ async fn published(connection: &Connection) -> BTreeSet<String> {
     let listed = records::list(connection).await.unwrap_or_default();
     let keys: Vec<&str> = listed.keys().map(String::as_str).collect();
     let mut targets = BTreeSet::new();
-    let read = records::read(connection, &keys, |slot, _| {
+    let read = records::read(connection, &keys, |slot| {
         let names = &slot.record.payload.names;
         if slot.record.phase.is_final() {
             targets.insert(format!("{}.{}", names.database, names.target));

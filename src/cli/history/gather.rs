@@ -60,7 +60,7 @@ pub(super) async fn history(which: &Which) -> Result<History, Stop> {
 async fn of_record(which: &Which, table: Table, objects: &[ExtendedPublication]) -> Result<History, Stop> {
     let ClusterRef { name, namespace } = table.cluster_ref();
     let cluster = Cluster::open(&At { cluster: name, namespace, access: which.access.clone() }).await?;
-    let (Found::Slot(seen), extension) = find(&cluster, &table.database, &table.target).await? else {
+    let Found::Slot(seen) = find(&cluster, &table.database, &table.target).await? else {
         return Err(Stop::Refused(format!("{} has never been published on {}", table.name(), table.cluster)));
     };
     let record = &seen.slot.record;
@@ -96,5 +96,5 @@ async fn of_record(which: &Which, table: Table, objects: &[ExtendedPublication])
             note(&format!("warning: {}, see docs/operations/restores.md.", changed.doubt(&table.name())));
         }
     }
-    Ok(History::new(table, Source::Keeper, last, &retained(record, &extension), objects, &kube_now()))
+    Ok(History::new(table, Source::Keeper, last, &retained(record), objects, &kube_now()))
 }

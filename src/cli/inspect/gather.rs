@@ -12,15 +12,15 @@ use kube::{Api, Client, ResourceExt};
 use publication_protocol::driver::Memory;
 use publication_protocol::driver::ports::Catalog;
 use publication_protocol::driver::verdict::{
-    ClusterAfresh, ClusterName, Ports, SlotName, look_at_cluster, look_extended,
+    ClusterInspection, ClusterName, Ports, SlotName, inspect, look_at_cluster,
 };
 use publication_protocol::observation::members::{MembersAnswer, MembersAsk, Scope};
-use publication_protocol::record::{Extension, Slot};
+use publication_protocol::record::Slot;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::Finding;
 use publication_protocol::types::identity::RootId;
 use publication_protocol::types::rule::Rule;
-use publication_protocol::verdict::Afresh;
+use publication_protocol::verdict::Inspection;
 use std::sync::Arc;
 
 /// The operator may write the record while we read the replicas.
@@ -84,9 +84,9 @@ impl Cluster {
     }
 
     /// Everything that a verdict rests on. None if there is no record.
-    pub(in crate::cli) async fn look(&self, slot: &SlotName) -> Result<Option<(Afresh, Extension)>, Finding> {
+    pub(in crate::cli) async fn look(&self, slot: &SlotName) -> Result<Option<Inspection>, Finding> {
         let look = async || {
-            look_extended(slot, deadlines(&self.object), &mut Memory::default(), &self.ports().lend()).await
+            inspect(slot, deadlines(&self.object), &mut Memory::default(), &self.ports().lend()).await
         };
         for _ in 1..LOOKS_MAX {
             match look().await {
@@ -98,15 +98,15 @@ impl Cluster {
     }
 
     /// The record alone, from any replica.
-    pub(in crate::cli) async fn record(&self, slot: &SlotName) -> Result<(Slot, Extension), Failure> {
+    pub(in crate::cli) async fn record(&self, slot: &SlotName) -> Result<Slot, Failure> {
         let mut found = None;
-        let keep = |slot, extension| found = Some((slot, extension));
+        let keep = |slot| found = Some(slot);
         records::read(&self.connection, &[slot.key().as_str()], keep).await.map_err(|f| told(&f))?;
         Ok(found.ok_or("the Keeper record is gone or cannot be decoded")?)
     }
 
     /// J-4 without a slot.
-    pub(in crate::cli) async fn binding(&self) -> Result<ClusterAfresh, Failure> {
+    pub(in crate::cli) async fn binding(&self) -> Result<ClusterInspection, Failure> {
         let spec = &self.object.spec;
         let name = ClusterName {
             root: self.root()?,
@@ -147,20 +147,16 @@ impl Owned {
 #[derive(Debug, Clone)]
 pub enum Found {
     /// A slot, with everything that a verdict rests on.
-    Slot(Box<Afresh>),
+    Slot(Box<Inspection>),
     /// Nothing was ever published there; what bears the name on each member.
     NoSlot(MembersAnswer),
 }
 
-/// Everything that is known under a target's name, and the extension of its record.
-pub(in crate::cli) async fn find(
-    cluster: &Cluster,
-    database: &str,
-    target: &str,
-) -> Result<(Found, Extension), Failure> {
+/// Everything that is known under a target's name.
+pub(in crate::cli) async fn find(cluster: &Cluster, database: &str, target: &str) -> Result<Found, Failure> {
     let name = cluster.slot(database, target)?;
-    if let Some((seen, extension)) = cluster.look(&name).await.map_err(|f| told(&f))? {
-        return Ok((Found::Slot(Box::new(seen)), extension));
+    if let Some(seen) = cluster.look(&name).await.map_err(|f| told(&f))? {
+        return Ok(Found::Slot(Box::new(seen)));
     }
     let ask = MembersAsk {
         scope: Scope::Each,
@@ -170,7 +166,7 @@ pub(in crate::cli) async fn find(
         health_of: None,
         count_of: None,
     };
-    Ok((Found::NoSlot(cluster.catalog().members(&ask).await), Extension::default()))
+    Ok(Found::NoSlot(cluster.catalog().members(&ask).await))
 }
 
 /// Findings are worded for the operator, which tries again by itself. A command ends instead.

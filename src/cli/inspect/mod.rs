@@ -92,6 +92,6 @@ pub(super) fn main(args: &Args) -> ExitCode {
 
 async fn report(at: &At, database: &str, target: &str) -> Result<Report, Failure> {
     let cluster = Cluster::open(&at.completed(Some((database, target))).await?).await?;
-    let (found, extension) = find(&cluster, database, target).await?;
-    Ok(report::of_extended(cluster.name(), database, target, &found, &extension))
+    let found = find(&cluster, database, target).await?;
+    Ok(report::of(cluster.name(), database, target, &found))
 }

@@ -6,9 +6,9 @@ use crate::presentation::label::Label;
 use publication_protocol::observation::generation::{NotAGeneration, TableFact};
 use publication_protocol::observation::members::MemberAnswer;
 use publication_protocol::observation::queue::{HostResult, QueueView};
-use publication_protocol::record::{Dispatch, Extension, MemberTables, Record};
-use publication_protocol::strategy::exchange::replica::{MemberState, observe_extended};
-use publication_protocol::verdict::Afresh;
+use publication_protocol::record::{Dispatch, MemberTables, Record};
+use publication_protocol::strategy::exchange::replica::{MemberState, observe};
+use publication_protocol::verdict::Inspection;
 use serde::Serialize;
 use std::collections::BTreeMap;
 
@@ -131,30 +131,19 @@ pub struct Recent {
     pub version: u64,
 }
 
-/// The report of what was read, of a record without an extension.
-pub fn of(cluster: String, database: &str, target: &str, found: &Found) -> Report {
-    of_extended(cluster, database, target, found, &Extension::default())
-}
-
 /// The report of what was read.
-pub fn of_extended(
-    cluster: String,
-    database: &str,
-    target: &str,
-    found: &Found,
-    extension: &Extension,
-) -> Report {
+pub fn of(cluster: String, database: &str, target: &str, found: &Found) -> Report {
     let (slot, without_slot) = match found {
-        Found::Slot(seen) => (Some(slot(seen, extension)), None),
+        Found::Slot(seen) => (Some(slot(seen)), None),
         Found::NoSlot(answer) => (None, Some(bearers(target, answer))),
     };
     Report { cluster, database: database.to_owned(), target: target.to_owned(), slot, without_slot }
 }
 
-fn slot(seen: &Afresh, extension: &Extension) -> Slot {
+fn slot(seen: &Inspection) -> Slot {
     let record = &seen.slot.record;
     let p = &record.payload;
-    let (states, drift) = observe_extended(record, extension, &seen.members);
+    let (states, drift) = observe(record, &seen.members);
     let recent = p.recent.iter().map(|r| Recent {
         operation: r.operation.to_string(),
         candidate: r.candidate.clone(),
@@ -173,8 +162,8 @@ fn slot(seen: &Afresh, extension: &Extension) -> Slot {
         desired: p.desired.uuid.to_string(),
         dispatches: p.dispatches.iter().map(|d| sent(record, d, seen)).collect(),
         fences: fences(seen),
-        members: members(seen, extension, &states),
-        inventory_digest: extension.whole(&p.inventory).digest().to_string(),
+        members: members(seen, &states),
+        inventory_digest: record.cluster().digest().to_string(),
         drift: drift.map(|d| d.0),
         inventory_now: seen.inventory.as_ref().ok().map(|i| i.digest().to_string()),
         verdicts: p.verdicts.iter().map(|v| format!("{} ({})", v.decision, v.uid)).collect(),
@@ -183,7 +172,7 @@ fn slot(seen: &Afresh, extension: &Extension) -> Slot {
     }
 }
 
-fn sent(record: &Record, dispatch: &Dispatch, seen: &Afresh) -> Sent {
+fn sent(record: &Record, dispatch: &Dispatch, seen: &Inspection) -> Sent {
     let name = |server: &publication_protocol::types::identity::ServerUuid| {
         let inventory = &record.payload.inventory;
         inventory.by_uuid(server).map_or_else(|| server.to_string(), |member| inventory.name_of(member))
@@ -236,7 +225,7 @@ fn word(result: HostResult) -> String {
     }
 }
 
-fn fences(seen: &Afresh) -> Vec<Fenced> {
+fn fences(seen: &Inspection) -> Vec<Fenced> {
     let rows = seen.rows.as_deref().unwrap_or_default();
     let record = &seen.slot.record;
     let fence = |fence: publication_protocol::record::Fence| {
@@ -261,14 +250,13 @@ fn fences(seen: &Afresh) -> Vec<Fenced> {
 }
 
 fn members(
-    seen: &Afresh,
-    extension: &Extension,
+    seen: &Inspection,
     states: &BTreeMap<publication_protocol::types::identity::ServerUuid, MemberState>,
 ) -> Vec<Seen> {
     let record = &seen.slot.record;
     let inventory = &record.payload.inventory;
-    let cluster = extension.whole(inventory);
-    let others = extension.placement.as_ref().filter(|_| record.open_transition(extension).is_none());
+    let cluster = record.cluster();
+    let others = record.extension.placement.as_ref().filter(|_| record.open_transition().is_none());
     let others = others.map(|placement| placement.others_in(&cluster)).unwrap_or_default();
     let mut all: Vec<Seen> = others
         .holders(inventory)
@@ -285,13 +273,13 @@ fn members(
                     }
                     seen => state(seen),
                 },
-                tables: answer.map(|a| tables(record, extension, a)).unwrap_or_default(),
+                tables: answer.map(|a| tables(record, a)).unwrap_or_default(),
             }
         })
         .collect();
     all.extend(others.members().iter().map(|member| {
         let answer = seen.members.members.iter().find(|a| a.server_uuid == member.server_uuid);
-        let mut tables = answer.map(|a| tables(record, extension, a)).unwrap_or_default();
+        let mut tables = answer.map(|a| tables(record, a)).unwrap_or_default();
         // In a move, a holder speaks for the others about the target.
         tables.retain(|name, what| {
             what != "absent" && !(record.is_move() && *name == record.payload.names.target)
@@ -302,7 +290,7 @@ fn members(
     all.extend(strangers.map(|answer| Seen {
         member: format!("server {}", answer.server_uuid),
         state: Label::NotRecorded.into(),
-        tables: tables(record, extension, answer),
+        tables: tables(record, answer),
     }));
     all
 }
@@ -314,10 +302,10 @@ fn state(state: &MemberState) -> String {
     }
 }
 
-fn tables(record: &Record, extension: &Extension, answer: &MemberAnswer) -> BTreeMap<String, String> {
-    let own = extension.tables_of(&record.payload, &answer.server_uuid);
+fn tables(record: &Record, answer: &MemberAnswer) -> BTreeMap<String, String> {
+    let own = record.tables_of(&answer.server_uuid);
     record
-        .names_with(extension)
+        .table_names()
         .into_iter()
         .map(|name| (name.clone(), what(&own, answer.tables.get(&name))))
         .collect()

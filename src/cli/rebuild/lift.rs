@@ -175,7 +175,7 @@ async fn finish(
     remembered: &mut Remembered,
 ) -> Result<Option<Finding>, Stop> {
     let owners = Unattended(rebuild);
-    let held = cluster.record(slot).await.ok().map(|(slot, _)| slot.record);
+    let held = cluster.record(slot).await.ok().map(|slot| slot.record);
     if held.is_none_or(|record| record.phase.is_final() || !owners.has(&record.payload.owner)) {
         return Ok(None);
     }

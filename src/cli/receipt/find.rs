@@ -6,15 +6,15 @@ use crate::cli::clusters;
 use crate::cli::failure::Failure;
 use crate::cli::named::{self, Named};
 use crate::cli::target::reference;
-use crate::receipts::{label, name, publication_annotation, receipt_in};
+use crate::receipts::{document, label, name, publication_annotation};
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt};
-use publication_protocol::receipt::{ExtendedDocument, SetReceipt};
+use publication_protocol::receipt::{Document, SetReceipt};
 use publication_protocol::types::canonical::Digest;
 
 pub(super) enum Receipt {
-    Publication(Box<ExtendedDocument>),
+    Publication(Box<Document>),
     Set(SetReceipt),
 }
 
@@ -79,7 +79,7 @@ async fn of_object(
     client: &Client,
     beside: Option<&str>,
     object: &ClusterPublication,
-) -> Result<ExtendedDocument, Failure> {
+) -> Result<Document, Failure> {
     let namespace = object.namespace().unwrap_or_default();
     let shown = object.status.as_ref().and_then(|status| status.operation_id.clone());
     let operation = shown.and_then(|id| Digest::try_from(id).ok()).ok_or_else(|| {
@@ -88,11 +88,7 @@ async fn of_object(
     of_operation(client, beside.unwrap_or(object.spec.cluster_ref.namespace_or(&namespace)), operation).await
 }
 
-async fn of_operation(
-    client: &Client,
-    platform: &str,
-    operation: Digest,
-) -> Result<ExtendedDocument, Failure> {
+async fn of_operation(client: &Client, platform: &str, operation: Digest) -> Result<Document, Failure> {
     let maps: Api<ConfigMap> = Api::namespaced(client.clone(), platform);
     let name = name(&operation);
     let found = maps.get_opt(&name).await?.ok_or_else(|| {
@@ -102,7 +98,7 @@ async fn of_operation(
             operation.short()
         )
     })?;
-    let receipt = receipt_in(&found).ok_or_else(|| {
+    let receipt = document(&found).ok_or_else(|| {
         format!("the ConfigMap {platform}/{name} has no receipt that this version can read")
     })?;
     Ok(receipt)
@@ -116,8 +112,7 @@ async fn of_nobody(
 ) -> Result<Receipt, Failure> {
     let set_name = named::set_name(name);
     let publication = &format!("{namespace}/{}", set_name.unwrap_or(name));
-    let set_of =
-        |receipt: &ExtendedDocument| table_of_set(&receipt.account.owner.uid).map(|(set, _)| set.to_owned());
+    let set_of = |receipt: &Document| table_of_set(&receipt.account.owner.uid).map(|(set, _)| set.to_owned());
     let maps: Api<ConfigMap> = Api::namespaced(client.clone(), platform);
     let receipts = maps.list(&ListParams::default().labels(&format!("{}=receipt", label()))).await?;
     let annotation = publication_annotation();
@@ -125,7 +120,7 @@ async fn of_nobody(
         .items
         .iter()
         .filter(|map| map.annotations().get(&annotation).is_some_and(|of| of == publication))
-        .filter_map(receipt_in)
+        .filter_map(document)
         .filter(|receipt| set_name.is_none() || set_of(receipt).is_some())
         .collect();
     let newest = own.iter().max_by_key(|receipt| receipt.account.updated_ms).ok_or_else(|| {

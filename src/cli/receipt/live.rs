@@ -3,9 +3,9 @@
 use crate::cli::access::Access;
 use crate::cli::failure::Failure;
 use crate::cli::inspect::{At, Cluster, Found, find};
-use publication_protocol::receipt::{ExtendedDocument, Live, compare_extended};
+use publication_protocol::receipt::{Document, Live, compare};
 
-pub(super) async fn compared(document: &ExtendedDocument, access: &Access) -> Result<Live, Failure> {
+pub(super) async fn compared(document: &Document, access: &Access) -> Result<Live, Failure> {
     let (namespace, cluster) = document
         .publication_cluster
         .split_once('/')
@@ -18,9 +18,9 @@ pub(super) async fn compared(document: &ExtendedDocument, access: &Access) -> Re
         return Err(format!("PublicationCluster {} {other}", document.publication_cluster).into());
     }
     let names = &document.account.names;
-    let (found, extension) = find(&cluster, &names.database, &names.target).await?;
+    let found = find(&cluster, &names.database, &names.target).await?;
     Ok(match found {
-        Found::Slot(seen) => compare_extended(document, Some(&seen.slot), &extension, &seen.members),
-        Found::NoSlot(answer) => compare_extended(document, None, &extension, &answer),
+        Found::Slot(seen) => compare(document, Some(&seen.slot), &seen.members),
+        Found::NoSlot(answer) => compare(document, None, &answer),
     })
 }

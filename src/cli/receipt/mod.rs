@@ -12,7 +12,7 @@ use super::failure::Failure;
 use super::output::{Format, tell};
 use crate::presentation::audit::AuditView;
 use clap::{Args as ClapArgs, ValueHint};
-use publication_protocol::receipt::{ExtendedDocument, SetReceipt, verify_extended};
+use publication_protocol::receipt::{Document, SetReceipt, verify};
 use report::{Report, Verdict};
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -85,11 +85,11 @@ pub(super) fn verify_main(args: &VerifyArgs) -> ExitCode {
 }
 
 fn judged(args: &VerifyArgs, text: &str) -> Result<Report, Failure> {
-    let document = match ExtendedDocument::parse(text) {
+    let document = match Document::parse(text) {
         Ok(document) => document,
         Err(flaw) => return Ok(Report::unreadable(&flaw)),
     };
-    let flaws = verify_extended(&document);
+    let flaws = verify(&document);
     // A receipt that does not hold by itself names members and targets that nobody should be asked about.
     if !args.live || !flaws.is_empty() {
         return Ok(Report::offline(&document, &flaws));

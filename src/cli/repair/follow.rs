@@ -75,10 +75,11 @@ impl Following<'_> {
             return Ok(seen);
         }
         self.applied = true;
-        let (slot, extension) = self.subject.cluster.record(&self.subject.slot).await?;
+        let slot = self.subject.cluster.record(&self.subject.slot).await?;
+        let extension = &slot.record.extension;
         let publication = self.publication().await;
         if slot.record.operation == self.before.record.operation && slot.record.phase == Phase::Abandoned {
-            self.kept_as = repair_status(&extension).and_then(|repair| repair.new_table);
+            self.kept_as = repair_status(extension).and_then(|repair| repair.new_table);
         }
         if let Some(ending) = self.ending(&slot) {
             let recent = self.ended_at.get_or_insert_with(Instant::now).elapsed() < STATUS_WITHIN;

@@ -22,7 +22,7 @@ use clap::{ArgGroup, Args as ClapArgs};
 use kube::ResourceExt;
 use publication_protocol::driver::repair;
 use publication_protocol::record::Direction;
-use publication_protocol::verdict::Afresh;
+use publication_protocol::verdict::Inspection;
 use report::{Answer, End};
 use std::io::stdout;
 use std::process::ExitCode;
@@ -113,35 +113,31 @@ async fn preview(
     args: &Args,
     subject: &Subject,
     answer: &mut Answer,
-) -> Result<Result<Afresh, End>, Failure> {
-    let (seen, extension) = match subject.look().await {
+) -> Result<Result<Inspection, End>, Failure> {
+    let seen = match subject.look().await {
         Ok(found) => found,
         Err(finding) => return Ok(Err(End::refused(&finding))),
     };
     let (found, slot) = (Found::Slot(Box::new(seen.clone())), &subject.slot);
-    let evidence = inspect::report::of_extended(
-        subject.cluster.name(),
-        &slot.database,
-        &slot.target,
-        &found,
-        &extension,
-    );
+    let evidence = inspect::report::of(subject.cluster.name(), &slot.database, &slot.target, &found);
     answer.evidence = Some(evidence);
-    match subject
-        .is_held_by(&seen.slot.record)
-        .and_then(|()| repair::plan(&seen, &extension, args.direction()))
-    {
-        Ok(plan) => answer.show(&plan, &seen.slot.record, &extension)?,
+    match subject.is_held_by(&seen.slot.record).and_then(|()| repair::plan(&seen, args.direction())) {
+        Ok(plan) => answer.show(&plan, &seen.slot.record)?,
         Err(finding) => return Ok(Err(End::refused(&finding))),
     }
     if args.finish {
-        let differences = repair::differences(slot, &seen, &extension, &subject.cluster.catalog()).await;
+        let differences = repair::differences(slot, &seen, &subject.cluster.catalog()).await;
         answer.warnings = differences.iter().map(report::told).collect();
     }
     Ok(Ok(seen))
 }
 
-async fn order(args: &Args, subject: &Subject, seen: &Afresh, answer: &mut Answer) -> Result<End, Failure> {
+async fn order(
+    args: &Args,
+    subject: &Subject,
+    seen: &Inspection,
+    answer: &mut Answer,
+) -> Result<End, Failure> {
     let evidence = seen.digest().to_string();
     if let Some(why) = withheld(args, &evidence, answer).await {
         return Ok(End::NotConfirmed(why));

@@ -4,7 +4,7 @@ use crate::cli::failure::Failure;
 use crate::cli::inspect::{report::Report, screen};
 use crate::clickhouse::sql;
 use crate::presentation::text::wrapped;
-use publication_protocol::record::{Direction, Ending, Extension, Record};
+use publication_protocol::record::{Direction, Ending, Record};
 use publication_protocol::types::finding::Finding;
 use publication_protocol::verdict::repair::Plan;
 use serde::Serialize;
@@ -98,12 +98,7 @@ impl Answer {
     }
 
     /// Renders the statements with the code that sends them.
-    pub(super) fn show(
-        &mut self,
-        plan: &Plan,
-        record: &Record,
-        extension: &Extension,
-    ) -> Result<(), Failure> {
+    pub(super) fn show(&mut self, plan: &Plan, record: &Record) -> Result<(), Failure> {
         const UNKNOWN: &str = "a statement of the repair cannot be shown; report this as a bug";
         for (member, statement) in &plan.statements {
             let sql = sql::local::statement(statement).ok_or(UNKNOWN)?.text().to_owned();
@@ -113,7 +108,8 @@ impl Answer {
             self.cleanup.push(sql::statement(statement).ok_or(UNKNOWN)?.text().to_owned());
         }
         // The table of a reverted rollback is retained again.
-        self.new_table_kept_as = plan.kept_as.clone().filter(|_| extension.retention.restores.is_none());
+        self.new_table_kept_as =
+            plan.kept_as.clone().filter(|_| record.extension.retention.restores.is_none());
         self.whole_set = plan.whole_set;
         Ok(())
     }

@@ -10,11 +10,11 @@ use crate::cli::named::{self, Named};
 use crate::cli::target::{Table, qualified, split};
 use kube::{Client, ResourceExt};
 use publication_protocol::driver::verdict::SlotName;
-use publication_protocol::record::{Extension, Record};
+use publication_protocol::record::Record;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::Finding;
 use publication_protocol::types::rule::Rule;
-use publication_protocol::verdict::Afresh;
+use publication_protocol::verdict::Inspection;
 
 pub(super) struct Subject {
     pub(super) cluster: Cluster,
@@ -44,7 +44,7 @@ impl Subject {
     }
 
     /// The record, the queue and every replica.
-    pub(super) async fn look(&self) -> Result<(Afresh, Extension), Finding> {
+    pub(super) async fn look(&self) -> Result<Inspection, Finding> {
         self.cluster.look(&self.slot).await?.ok_or_else(|| {
             let SlotName { database, target, .. } = &self.slot;
             refusal(format!("{database}.{target} has no Keeper record, so there is nothing to repair"))

@@ -95,7 +95,7 @@ impl Follower<'_> {
     async fn bind(&self, has_changed: bool) -> Result<Followed, Finding> {
         let Replicas { connection, inventory, .. } = self.replicas;
         let placed = if has_changed { records::placed(connection).await? } else { Vec::new() };
-        let kept = placed.iter().try_for_each(|(record, extension)| keeps_pins(record, extension, inventory));
+        let kept = placed.iter().try_for_each(|record| keeps_pins(record, inventory));
         kept.map_err(|pinned| Finding { code: ErrorCode::IncompleteInventory, ..pinned })?;
         self.counted(follow_cluster(self.root, inventory, self.ports.control, &System).await)
     }
@@ -122,9 +122,9 @@ impl Follower<'_> {
         let (listed, has_new) = (records::list(connection).await?, self.has_new_server(followed));
         let keys = listed.iter().filter(|(_, row)| row.open || has_new).map(|(key, _)| key.as_str());
         let (mut behind, mut unseen) = (Vec::new(), Vec::new());
-        records::read(connection, &Vec::from_iter(keys), |slot, extension| {
+        records::read(connection, &Vec::from_iter(keys), |slot| {
             let (names, known) = (&slot.record.payload.names, &slot.record.payload.inventory);
-            if is_behind(&slot.record, &extension, inventory) {
+            if is_behind(&slot.record, inventory) {
                 behind.push(self.slot(names));
             }
             if has_new
@@ -197,15 +197,14 @@ impl Follower<'_> {
 
     async fn record(&self, name: &SlotName) -> Result<(), Finding> {
         let object = self.cluster.object;
-        let (outcome, extension) =
-            follow_record(name, &self.replicas.inventory, deadlines(object), &self.ports).await;
+        let outcome = follow_record(name, &self.replicas.inventory, deadlines(object), &self.ports).await;
         self.ports
             .control
             .judge(|_| if matches!(outcome, Outcome::Applied(_)) { Cas::Verified } else { Cas::Unknown });
         match outcome {
             Outcome::Applied(slot) if !slot.record.is_move() => {
                 let (namespace, name) = (object.namespace().unwrap_or_default(), object.name_any());
-                self.ctx.shared.receipts.keep_of_slot((&namespace, &name), &slot, &extension).await;
+                self.ctx.shared.receipts.keep_of_slot((&namespace, &name), &slot).await;
                 Ok(())
             }
             Outcome::Refused(why) | Outcome::Waiting(why, _) => Err(why),

@@ -81,7 +81,7 @@ async fn attempt(
     if input.object.additions().rebuild.is_some() {
         let Intent { root, owner, names, .. } = &operation.intent;
         let read = Authority::new(Arc::clone(&connection)).read_all(&rebuild_key(*root, names)).await;
-        request.terms.read_rebuild(owner, names, &read)?;
+        request.intent.terms.read_rebuild(owner, names, &read)?;
     }
     let mut conclusion = run_driver(input, ctx, (operation, request), Arc::clone(&connection), tracker).await;
     settle(input, ctx, &connection, &mut conclusion).await;
@@ -96,11 +96,11 @@ pub(super) async fn settle(
     connection: &Connection,
     conclusion: &mut Conclusion,
 ) {
-    let Conclusion { report, extension, .. } = conclusion;
+    let report = &mut conclusion.report;
     if aftermath::is_due(report, input.status.outcome == Some(Outcome::Blocked)) {
         let (about, spec) = (input.object.stored_ref(), &input.object.spec);
         let target = (spec.database.as_str(), spec.target.as_str());
-        let left = aftermath::settle(connection, (&ctx.recorder, &about), target, (report, extension)).await;
+        let left = aftermath::settle(connection, (&ctx.recorder, &about), target, report).await;
         // They come first, because a status cuts long lists.
         report.warnings.splice(..0, left);
     }
@@ -119,7 +119,7 @@ pub(super) fn start_checks(
             client: ctx.shared.client.clone(),
             cluster: Arc::clone(&operation.cluster),
             connection,
-            sql_user: operation.terms.checks.sql_user.clone(),
+            sql_user: operation.intent.terms.checks.sql_user.clone(),
             asker: Asker::Operator,
         };
         ctx.check_runs.start((&input.object, input.state.requested_at.clone()), audit, runner, &ctx.shared);
@@ -128,7 +128,6 @@ pub(super) fn start_checks(
 
 pub(super) fn request<'a>(input: &'a Input, operation: &Operation) -> Request<'a> {
     Request {
-        terms: operation.terms.clone(),
         object: &input.state,
         intent: operation.intent.clone(),
         inputs_digest: input.digest(&operation.cluster),

@@ -89,7 +89,7 @@ pub(super) async fn write(
     if new != *old {
         // The receipt comes first, so that an object that shows an outcome has one.
         if new.outcome.is_some() {
-            ctx.shared.receipts.keep_of_report(object, report, &conclusion.extension).await;
+            ctx.shared.receipts.keep_of_report(object, report).await;
         }
         written = apply_status_over(&ctx.shared.client, object, &new, &input.version).await;
     }

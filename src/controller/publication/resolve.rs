@@ -17,7 +17,6 @@ use std::sync::Arc;
 pub(super) struct Operation {
     pub(super) cluster: Arc<ExtendedCluster>,
     pub(super) intent: Intent,
-    pub(super) terms: Terms,
 }
 
 /// The result of [`resolve`].
@@ -105,5 +104,5 @@ fn operation(
     }
     // Stored references cause scans too, whatever the spec says.
     terms.checks.measured = ctx.check_runs.measured(&input.uid, terms.checks.sql_user.as_deref());
-    Ok(Operation { cluster, intent: Intent { behind: turns::behind(ctx, object), denied, ..intent }, terms })
+    Ok(Operation { cluster, intent: Intent { behind: turns::behind(ctx, object), denied, terms, ..intent } })
 }

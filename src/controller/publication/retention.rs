@@ -21,7 +21,7 @@ pub(super) fn tell_upkeep(input: &Input, ctx: &Context, conclusion: &Conclusion)
     let mut upkeep = Upkeep::new(Vec::new());
     upkeep.automatic_repair = input.object.is_deleted();
     let slot = conclusion.report.slot.as_ref();
-    if !retains && slot.is_none_or(|slot| upkeep.due_ms(&slot.record, extension).is_none()) {
+    if !retains && slot.is_none_or(|slot| upkeep.due_ms(&slot.record).is_none()) {
         return;
     }
     let wrote = !conclusion.report.passed.is_empty() || extension.retention.moves.is_some();

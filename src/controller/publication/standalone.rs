@@ -9,6 +9,7 @@ use crate::cluster_access::intent;
 use crate::cluster_access::terms::terms;
 use crate::environment::{System, kube_now, now};
 use publication_protocol::driver::Tracker;
+use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::ports::{ControlTable, Environment, Owners};
 use publication_protocol::driver::publisher::{Ports, reconcile};
 use publication_protocol::driver::rebuild::Request;
@@ -43,8 +44,10 @@ impl Publication {
         let input = Input::new(Arc::new(self.object.clone()), &Arc::default(), now().wall_ms);
         let operation = Operation {
             cluster: Arc::clone(cluster),
-            intent: intent(&rebuild.owner.kube_uid, &self.object, cluster, rebuild.root, input.begun_ms)?,
-            terms: terms(&self.object, cluster, &Vec::from_iter(&cluster.additions().access))?,
+            intent: Intent {
+                terms: terms(&self.object, cluster, &Vec::from_iter(&cluster.additions().access))?,
+                ..intent(&rebuild.owner.kube_uid, &self.object, cluster, rebuild.root, input.begun_ms)?
+            },
         };
         let ports = Ports {
             control: &Authority::new(Arc::clone(connection)),
@@ -55,10 +58,11 @@ impl Publication {
         };
         let mut request = pass::request(&input, &operation);
         let record = ports.control.read_all(&rebuild_key(rebuild.root, &rebuild.names)).await;
-        let conclusion = match request.terms.read_rebuild(&operation.intent.owner, &rebuild.names, &record) {
-            Ok(()) => reconcile(request, &mut self.tracker, &ports, || None, |_| {}).await,
-            Err(why) => self.tracker.not_connected(&input.state, why, now(), &System.random()),
-        };
+        let conclusion =
+            match request.intent.terms.read_rebuild(&operation.intent.owner, &rebuild.names, &record) {
+                Ok(()) => reconcile(request, &mut self.tracker, &ports, || None, |_| {}).await,
+                Err(why) => self.tracker.not_connected(&input.state, why, now(), &System.random()),
+            };
         let resolved = Resolved { operation: Ok(operation), cluster_unexamined: false };
         if !report::is_no_news(&input, &resolved, &conclusion) {
             let facts = report::facts(&input, resolved.intent(), &conclusion);

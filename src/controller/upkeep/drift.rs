@@ -107,10 +107,9 @@ impl Watch {
         self.known.retain(|key, (version, _)| listed.get(key).is_some_and(|row| row.version == *version));
         let keys: Vec<&str> =
             listed.keys().filter(|key| !self.known.contains_key(*key)).map(String::as_str).collect();
-        records::read(connection, &keys, |slot, extension| {
+        records::read(connection, &keys, |slot| {
             let version = i64::try_from(slot.version).unwrap_or(i64::MAX);
-            self.known
-                .insert(slot.record.key().to_string(), (version, Published::of(&slot.record, &extension)));
+            self.known.insert(slot.record.key().to_string(), (version, Published::of(&slot.record)));
         })
         .await
     }

@@ -199,11 +199,11 @@ impl Schedule {
             listed.iter().filter(|(_, row)| row.retains || row.open).map(|(key, _)| key.as_str()).collect();
         let mut upkeep = Upkeep::new(Vec::new());
         upkeep.automatic_repair = self.automatic;
-        records::read(connection, &keys, |slot, extension| {
+        records::read(connection, &keys, |slot| {
             let names = &slot.record.payload.names;
             let soon = now().wall_ms + LOOK_EVERY_MS;
-            let at_ms = upkeep.due_ms(&slot.record, &extension);
-            let retains = extension.retains();
+            let at_ms = upkeep.due_ms(&slot.record);
+            let retains = slot.record.extension.retains();
             // A publication that is still running may retain a table when it ends.
             if let Some(at_ms) = at_ms.or((retains && !slot.record.phase.is_final()).then_some(soon)) {
                 let target = (names.database.clone(), names.target.clone());
@@ -265,9 +265,9 @@ async fn pass(
             .for_each(|p| shared.wake.publication(p));
     }
     let ended = outcome.written.as_ref().filter(|_| !outcome.report.passed.is_empty());
-    if let Some((_, extension)) = ended.filter(|_| aftermath::is_due(&outcome.report, false)) {
+    if ended.is_some() && aftermath::is_due(&outcome.report, false) {
         let (about, target) = (cluster.object_ref(&()), (target.0.as_str(), target.1.as_str()));
-        aftermath::settle(connection, (recorder, &about), target, (&outcome.report, extension)).await;
+        aftermath::settle(connection, (recorder, &about), target, &outcome.report).await;
     }
     for forgotten in outcome.report.warnings.iter().filter(|warning| warning.is_about(Rule::R5)) {
         tracing::warn!("{}", forgotten.message);
@@ -317,7 +317,7 @@ impl Due {
 
     fn after(&mut self, Outcome { report, written, .. }: &Outcome) {
         let now = now();
-        self.retains |= written.as_ref().is_some_and(|(_, extension)| extension.retains());
+        self.retains |= written.as_ref().is_some_and(|slot| slot.record.extension.retains());
         self.repairs = match &report.slot {
             Some(slot) => !slot.record.is_move() && !slot.record.phase.is_final(),
             // The record could not be read, or the publication is not ours to carry on.

@@ -131,7 +131,7 @@ async fn find(
     };
     let keys: BTreeSet<String> = tables.keys().map(target_of).map(key).collect();
     let mut found = Vec::new();
-    records::read(connection, &Vec::from_iter(keys.iter().map(String::as_str)), |slot, extension| {
+    records::read(connection, &Vec::from_iter(keys.iter().map(String::as_str)), |slot| {
         let names = &slot.record.payload.names;
         let start = (names.database.clone(), format!("{}{RETIRED_INFIX}", names.target));
         for ((_, name), uuids) in
@@ -139,7 +139,7 @@ async fn find(
         {
             let names = Names { candidate: name.clone(), ..names.clone() };
             let table = Leftover { names, uuids: uuids.clone(), bytes: 0, age_seconds: 0, idle_seconds: 0 };
-            found.extend(forgotten(&slot.record, &extension, name).map(|why| (table, why)));
+            found.extend(forgotten(&slot.record, name).map(|why| (table, why)));
         }
     })
     .await?;

@@ -42,6 +42,6 @@ pub(super) async fn objections<C: ControlTable, K: Catalog, D, P, E>(
         return Ok(Objections { refusal: Some(in_use), warning: None });
     }
     let placed = records::placed(connection).await?;
-    let pinned = placed.iter().find_map(|(record, extension)| keeps_pins(record, extension, &now).err());
+    let pinned = placed.iter().find_map(|record| keeps_pins(record, &now).err());
     Ok(Objections { refusal: pinned, warning: takeover.map(|_| takeover::WARNING) })
 }

@@ -27,10 +27,9 @@ use publication_protocol::driver::placement::{Finalize, finalize};
 use publication_protocol::driver::upkeep::Upkeep;
 use publication_protocol::driver::verdict::excuse::pass_excuse;
 use publication_protocol::driver::verdict::{
-    ClusterName, Outcome, Ports, SlotName, pass_after, pass_over_cluster, pass_repair, wait,
+    ClusterName, Outcome, Ports, SlotName, pass, pass_over_cluster, pass_repair, wait,
 };
 use publication_protocol::driver::{Memory, Requeue};
-use publication_protocol::record::Extension;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::Finding;
 use publication_protocol::types::identity::RootId;
@@ -43,15 +42,13 @@ use tracing::Instrument;
 /// What one pass made of a verdict.
 struct Judged {
     outcome: Outcome,
-    /// Of the record in [`Outcome::Applied`].
-    extension: Extension,
     /// The status shows it if the verdict has taken effect.
     warning: Option<&'static str>,
 }
 
 impl From<Outcome> for Judged {
     fn from(outcome: Outcome) -> Self {
-        Self { outcome, extension: Extension::default(), warning: None }
+        Self { outcome, warning: None }
     }
 }
 
@@ -77,20 +74,20 @@ async fn reconciled(object: Arc<ExtendedVerdict>, ctx: Arc<Context>) -> kube::Re
         return result::keep(client, object.as_ref(), &status).await.map(|()| Action::await_change());
     }
     // The verdict cannot be changed, so only what is wrong with itself refuses it for good.
-    let Judged { outcome, extension, warning } = match asked(&object) {
+    let Judged { outcome, warning } = match asked(&object) {
         Err(finding) => Outcome::Refused(finding).into(),
         Ok(asked) => consider(&object, asked, &ctx, &uid).await,
     };
     if let Outcome::Applied(slot) = &outcome {
         let (namespace, name) = (object.namespace().unwrap_or_default(), &object.spec.cluster_ref.name);
         if !slot.record.is_move() {
-            ctx.shared.receipts.keep_of_slot((&namespace, name), slot, &extension).await;
+            ctx.shared.receipts.keep_of_slot((&namespace, name), slot).await;
         }
         let (cluster, names) = (ObjectRef::new(name).within(&namespace), &slot.record.payload.names);
         let target = (names.database.clone(), names.target.clone());
-        if extension.retains() {
+        if slot.record.extension.retains() {
             ctx.shared.agenda.look_at(cluster, target, 0, true);
-        } else if Upkeep::new(Vec::new()).due_ms(&slot.record, &extension).is_some() {
+        } else if Upkeep::new(Vec::new()).due_ms(&slot.record).is_some() {
             ctx.shared.agenda.look_after(cluster, target, 0);
         }
     }
@@ -182,17 +179,17 @@ async fn judged(
     if let Some(refusal) = refusal {
         return Ok(Outcome::Refused(refusal).into());
     }
-    let (outcome, extension) = match asked {
+    let outcome = match asked {
         Asked::Finalize(named) => {
             let verdict = Finalize::new(uid, named.operation, named.evidence);
             let ports = (ports.control, ports.catalog, ports.environment);
-            (finalize(&slot(&named), &verdict, memory, ports).await, Extension::default())
+            finalize(&slot(&named), &verdict, memory, ports).await
         }
         Asked::Slot(named, decision) => {
             let verdict = Verdict { uid, operation: named.operation, decision, evidence: named.evidence };
             let target = (named.database.clone(), named.target.clone());
             let waits = ctx.shared.served_waits.of(ObjectRef::from_obj(cluster.as_ref()), target);
-            pass_after(&slot(&named), &verdict, deadlines(&cluster), memory, &waits, &ports).await
+            pass(&slot(&named), &verdict, deadlines(&cluster), memory, &waits, &ports).await
         }
         Asked::Repair(named, direction) => {
             let verdict = RepairVerdict::new(uid, named.operation, direction, named.evidence);
@@ -209,12 +206,12 @@ async fn judged(
             pass_excuse(&slot(&named), (&uid, has_ended), memory, &control).await
         }
         Asked::Binding { inventory, evidence } => {
-            (pass_over_cluster(name, (inventory, evidence), memory, &ports).await, Extension::default())
+            pass_over_cluster(name, (inventory, evidence), memory, &ports).await
         }
     };
     ctx.shared.metrics.scanned(ddl.scans());
     control.judge(|_| last_write(&outcome));
-    Ok(Judged { outcome, extension, warning })
+    Ok(Judged { outcome, warning })
 }
 
 /// J: the root that the status shows, ready or not: a verdict may be what makes it ready again (J-4).

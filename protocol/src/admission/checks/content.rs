@@ -1,7 +1,7 @@
 //! the content version, and the digest that binds results and approvals to it.
 
 use super::{CheckTerms, Column, Test};
-use crate::admission::Bound;
+use crate::admission::Admitted;
 use crate::observation::failure::ReadFailure;
 use crate::observation::generation::GenerationIdentity;
 use crate::observation::inventory::{Inventory, Member};
@@ -151,8 +151,8 @@ pub struct Subject<'a> {
 
 impl<'a> Subject<'a> {
     /// Before the record is taken.
-    pub fn admitted(operation: Digest, names: &'a Names, bound: &'a Bound) -> Self {
-        let Bound { inventory, predecessor, desired, .. } = bound;
+    pub fn admitted(operation: Digest, names: &'a Names, bound: &'a Admitted) -> Self {
+        let Admitted { inventory, predecessor, desired, .. } = bound;
         Self { operation, names, inventory, predecessor: predecessor.as_ref(), desired }
     }
 

@@ -1,11 +1,12 @@
 //! Checks of placed tables, partitions and rebuilds, and what is said when one cannot run.
 
 use super::*;
-use crate::admission::Bound;
+use crate::admission::Admitted;
 use crate::observation::failure::{ReadFailure, Silence};
 use crate::observation::generation::GenerationIdentity;
 use crate::observation::inventory::{Inventory, Member};
 use crate::record::CheckOutcome::{Failed, NotRun, Passed, Running};
+use crate::record::MemberTables;
 use crate::sql::parse::TableName;
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
@@ -73,7 +74,8 @@ fn judged_on(shards: &[u32], terms: &CheckTerms, answer: &ContentAnswer) -> Resu
         zookeeper_name: "default".into(),
         zookeeper_path: "/a".into(),
     };
-    let bound = Bound { inventory: inventory(shards), predecessor: None, desired, row_count: 10 };
+    let tables = vec![MemberTables { predecessor: None, desired }; shards.len()];
+    let bound = Admitted::of(inventory(shards), tables, 10).unwrap();
     audit(&Subject::admitted(Digest::of_bytes(b"operation"), &names("t"), &bound), terms, answer)
 }
 

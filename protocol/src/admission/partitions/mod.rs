@@ -137,7 +137,7 @@ impl<'a> Subject<'a> {
         admitted: &'a Admitted,
         replicated_database: bool,
     ) -> Self {
-        let (inventory, by_member) = (&admitted.bound.inventory, admitted.by_member.as_slice());
+        let (inventory, by_member) = (&admitted.inventory, admitted.by_member.as_slice());
         Self { names, rows, terms, inventory, by_member, replicated_database, in_set: false }
     }
 

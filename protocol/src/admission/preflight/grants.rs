@@ -112,18 +112,10 @@ impl DatabaseScope {
 
 /// What the user lacks on a member before anything certain is published: what every publication takes blocks; a
 /// database that is not granted as a whole is a warning, since single tables of it may be.
-pub fn cluster_rights(to: &Grantee<'_>, grants: &[Grant], member: &str) -> Vec<Finding> {
-    cluster_rights_with(to, true, grants, member)
-}
-
-/// Like [`cluster_rights`]. P-6: without `on_cluster` the control database is `Replicated`, and the user needs `CLUSTER` only
+///
+/// P-6: without `on_cluster` the control database is `Replicated`, and the user needs `CLUSTER` only
 /// when it publishes in an `Atomic` one.
-pub fn cluster_rights_with(
-    to: &Grantee<'_>,
-    on_cluster: bool,
-    grants: &[Grant],
-    member: &str,
-) -> Vec<Finding> {
+pub fn cluster_rights(to: &Grantee<'_>, on_cluster: bool, grants: &[Grant], member: &str) -> Vec<Finding> {
     let whole = needs(to.facade, on_cluster, |_| to.databases.iter().map(DatabaseScope::any).collect());
     let (always, whole): (Vec<Need>, Vec<Need>) =
         whole.into_iter().partition(|need| need.right.on() != Object::Published);

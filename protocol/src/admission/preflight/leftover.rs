@@ -58,7 +58,7 @@ fn obstacle(names: &Names, facts: &MemberFacts) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::admission::Bound;
+    use crate::admission::Admitted;
     use crate::admission::preflight::{ConfiguredDictionary, Grant, Limits, TableUse};
     use crate::observation::generation::GenerationIdentity;
     use crate::observation::inventory::{Inventory, Member};
@@ -88,7 +88,8 @@ mod tests {
             zookeeper_path: "/tables/1".into(),
         };
         let inventory = Inventory { cluster: "c".into(), members: vec![member] };
-        let subject = Subject::of(&Bound { inventory, predecessor: None, desired, row_count: 1 });
+        let tables = vec![crate::record::MemberTables { predecessor: None, desired }];
+        let subject = Subject::of(&Admitted::of(inventory, tables, 1).unwrap());
         let all = Grant {
             grantee: "publisher".into(),
             own: true,

@@ -29,14 +29,14 @@ pub use crate::observation::backlog::{Backlog, EntryState};
 pub use drop_limit::RetainedSizes;
 pub use subject::Subject;
 
-pub use grants::{cluster_rights, cluster_rights_with};
+pub use grants::cluster_rights;
 
 pub use facts::{
     Accepted, ConfiguredDictionary, Definition, DependentKind, FailedRead, Grant, Limits, MemberFacts,
     Policy, PreflightAnswer, PreflightAsk, ReplicaSet, TableUse,
 };
 
-use crate::admission::Bound;
+use crate::admission::Admitted;
 use crate::observation::failure::ReadFailure;
 use crate::observation::inventory::{Inventory, Member};
 use crate::observation::unread::read_failure;
@@ -52,12 +52,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 /// What an admission asks for (see [`PreflightAsk::backlog`]).
-pub fn ask(names: &Names, bound: &Bound) -> PreflightAsk {
+pub fn ask(names: &Names, bound: &Admitted) -> PreflightAsk {
     Subject::of(bound).ask(names)
 }
 
 /// All findings, worst first; those of [`Severity::Warn`] hold nothing back.
-pub fn judge(names: &Names, accepted: &Accepted, bound: &Bound, answer: &PreflightAnswer) -> Vec<Finding> {
+pub fn judge(names: &Names, accepted: &Accepted, bound: &Admitted, answer: &PreflightAnswer) -> Vec<Finding> {
     Subject::of(bound).judge(names, accepted, answer)
 }
 

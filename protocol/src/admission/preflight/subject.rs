@@ -9,13 +9,12 @@ use super::{
 };
 use crate::admission::convergence::{allows_empty_shards, empty_shards};
 use crate::admission::layout::{Layout, Side};
-use crate::admission::{Admitted, Bound, Terms, inventory};
+use crate::admission::{Admitted, Terms, inventory};
 use crate::observation::database::is_replicated;
 use crate::observation::generation::{GenerationIdentity, TableFact};
 use crate::observation::inventory::{Inventory, Member};
 use crate::observation::members::MembersAnswer;
 use crate::observation::others::Others;
-use crate::record::MemberTables;
 use crate::types::finding::Finding;
 use crate::types::identity::{Names, RowExpectation};
 use std::cmp::Reverse;
@@ -46,26 +45,8 @@ pub struct Subject {
 }
 
 impl Subject {
-    /// Of what would be bound, if every member has the same tables.
-    pub fn of(bound: &Bound) -> Self {
-        let tables = MemberTables { predecessor: bound.predecessor.clone(), desired: bound.desired.clone() };
-        let by_member = vec![tables; bound.inventory.members.len()];
-        Self::of_admitted(&Admitted {
-            bound: bound.clone(),
-            by_member,
-            others: Others::default(),
-            empty_shards: Vec::new(),
-            database: None,
-            retention: crate::record::Retention::default(),
-            checked: None,
-            assessed: None,
-            partial: None,
-            loads: None,
-        })
-    }
-
     /// Of what would be bound.
-    pub fn of_admitted(admitted: &Admitted) -> Self {
+    pub fn of(admitted: &Admitted) -> Self {
         let tables = || admitted.by_member.iter();
         Self {
             inventory: admitted.inventory.clone(),

@@ -4,7 +4,7 @@ use super::{CHILDREN_MAX, Publishing, shown};
 use crate::admission::Terms;
 use crate::admission::checks::{ContentAnswer, ContentAsk};
 use crate::observation::inventory::Inventory;
-use crate::record::{Ending, FullRecord, Reference, References};
+use crate::record::{Ending, Record, Reference, References};
 use crate::sql::parse::TableName;
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
@@ -27,7 +27,7 @@ pub(crate) struct Standing {
 }
 
 impl Standing {
-    pub(crate) fn of(record: &FullRecord) -> Self {
+    pub(crate) fn of(record: &Record) -> Self {
         let history = record.recent_with_self(0);
         let owner = &record.payload.owner;
         let under_way = !record.phase.is_final() && record.phase != Phase::Prepared;

@@ -4,14 +4,14 @@ use crate::admission::checks::{ContentAnswer, MemberContent};
 use crate::authority::control_table::FacadeSeen;
 use crate::authority::read::AuthorityRead;
 use crate::observation::generation::GenerationIdentity;
-use crate::record::{FullRecord, Retained};
+use crate::record::{Record, Retained};
 
 /// The table to restore has a UUID of its own on each member.
 fn restored_on(at: u32) -> GenerationIdentity {
     GenerationIdentity { uuid: generation(20 + at).uuid, ..generation(20) }
 }
 
-fn record() -> FullRecord {
+fn record() -> Record {
     let mut record = prepared(3);
     let identities = (1..=3).map(|at| Some(restored_on(at))).collect();
     record.extension.retained = vec![Retained { identities, ..retained(1) }];
@@ -19,7 +19,7 @@ fn record() -> FullRecord {
 }
 
 /// The third of three replicas does not respond.
-fn absence(record: &FullRecord) -> Result<Absence, &'static str> {
+fn absence(record: &Record) -> Result<Absence, &'static str> {
     let facade = FacadeSeen::of("p", record.payload.root, &inventory(3));
     let read = AuthorityRead {
         rows: [1, 2].map(|at| (server(at), None)).into(),

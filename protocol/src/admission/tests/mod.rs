@@ -6,7 +6,7 @@ mod retention;
 mod tables;
 
 use super::samples::*;
-use super::{Admitted, Terms, admit_with};
+use super::{Admitted, Terms, admit};
 use crate::observation::failure::ReadFailure;
 use crate::observation::members::MembersAnswer;
 use crate::types::code::ErrorCode;
@@ -14,7 +14,7 @@ use crate::types::finding::Finding;
 use crate::types::rule::Rule;
 
 fn admitted(answer: &MembersAnswer) -> Result<Admitted, Vec<Finding>> {
-    admit_with(&names(), ANY_ROWS, false, &Terms::default(), answer)
+    admit(&names(), ANY_ROWS, false, &Terms::default(), answer)
 }
 
 fn failures(count: usize) -> Vec<(String, ReadFailure)> {

@@ -21,7 +21,7 @@ fn paused(name: &str) -> Table {
 /// A rebuild whose proof has compared the two [`paused`] tables.
 fn rebuild(stage: Stage) -> Rebuild {
     let (old, new) = (paused(TARGET), paused(CANDIDATE));
-    let (tables, owner) = (Both { old: &old, new: &new }, prepared(1).base.payload.owner);
+    let (tables, owner) = (Both { old: &old, new: &new }, prepared(1).payload.owner);
     let seal = Seal {
         versions: tables.map(|it| it.parts.version(true)),
         rows: Both::default(),
@@ -78,7 +78,7 @@ fn the_publication_of_a_rebuild_waits_for_the_copy_and_then_for_the_seal() {
         assert_eq!((terms.is_copying(), gate.unproved().is_some()), (is_copying, is_copying), "{stage:?}");
         assert_eq!(gate.sealed().is_ok(), is_sealed, "{stage:?}");
         // The rows are not counted while the rebuild is still writing them.
-        let judged = admit_with(&names(), RowExpectation::Exact(11), false, &terms, &admissible(2));
+        let judged = admit(&names(), RowExpectation::Exact(11), false, &terms, &admissible(2));
         assert_eq!(judged.is_err(), is_sealed, "{stage:?}");
     }
 }

@@ -5,7 +5,7 @@ use crate::admission::placed::in_force;
 use crate::admission::retention::{check_undivided, forgotten, is_below, restored};
 use crate::admission::writes::Protected;
 use crate::observation::generation::GenerationIdentity;
-use crate::record::{FullSlot, Retained, Retention};
+use crate::record::{Retained, Retention, Slot};
 use crate::types::identity::Names;
 use crate::types::limits::RETAINED_MAX;
 use crate::types::phase::Phase;
@@ -70,11 +70,11 @@ fn a_retired_table_is_forgotten_unless_it_is_retained_or_an_operation_may_be_usi
         (Phase::RetirePending, "t__part_1", &unlisted, false),
     ] {
         let mut record = prepared(2);
-        record.base.payload.names = Names::of_either("c", "db", TARGET, candidate).unwrap();
+        record.payload.names = Names::of_either("c", "db", TARGET, candidate).unwrap();
         record.extension.retained = vec![retained(7)];
-        dispatch(&mut record.base, phase, crate::types::identity::Action::Publish);
-        dispatch(&mut record.base, phase, crate::types::identity::Action::Retire);
-        let found = forgotten(&record, &record.extension, table);
+        dispatch(&mut record, phase, crate::types::identity::Action::Publish);
+        dispatch(&mut record, phase, crate::types::identity::Action::Retire);
+        let found = forgotten(&record, table);
         assert_eq!(found.is_some(), is_forgotten, "{table} in {phase} of {candidate}");
     }
 }
@@ -82,7 +82,7 @@ fn a_retired_table_is_forgotten_unless_it_is_retained_or_an_operation_may_be_usi
 // proves: V-4
 #[test]
 fn a_rollback_goes_by_a_placement_only_if_its_own_generation_was_placed() {
-    let mut slot = FullSlot { record: prepared(2), version: 0 };
+    let mut slot = Slot { record: prepared(2), version: 0 };
     slot.record.extension.retained = vec![Retained { placed: true, ..retained(1) }, retained(2)];
     assert!(in_force(Some(&slot), Some(digest(1))).is_some());
     assert!(in_force(Some(&slot), Some(digest(2))).is_none());

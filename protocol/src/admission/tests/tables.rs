@@ -2,7 +2,7 @@ use super::*;
 use crate::admission::age::{self, Creation, Creations};
 use crate::admission::new_table::{self, Place};
 use crate::admission::placed::{Located, appeared, shard_without_holder};
-use crate::admission::revalidation::{Revalidation, still_admissible};
+use crate::admission::revalidation::{Revalidation, revalidate};
 use crate::admission::writes::{LastWrite, Protected, Writes};
 use crate::admission::{is_behind, unsuitable_database};
 use crate::observation::database::LAZY_TABLES;
@@ -116,8 +116,7 @@ fn the_rows_of_one_shard_are_judged_even_while_a_replica_lacks_the_candidate() {
     let lacking = &mut answer.members[1];
     lacking.tables.insert(CANDIDATE.into(), TableFact::Absent);
     (lacking.health, lacking.count) = (None, None);
-    let findings =
-        admit_with(&names(), RowExpectation::Exact(11), false, &Terms::default(), &answer).unwrap_err();
+    let findings = admit(&names(), RowExpectation::Exact(11), false, &Terms::default(), &answer).unwrap_err();
     assert!(findings.iter().any(|it| it.code == ErrorCode::RowCountMismatch), "{findings:?}");
 }
 
@@ -154,18 +153,18 @@ fn a_database_that_loads_its_tables_lazily_has_a_remedy_of_its_own() {
 fn the_last_check_accepts_another_row_count_within_the_range_if_no_shard_is_empty() {
     let mut answer = admissible(2);
     answer.members.iter_mut().for_each(|its| its.count = Some(11));
-    assert_eq!(still_admissible(&prepared(2), false, &Terms::default(), &answer), Revalidation::Holds);
+    assert_eq!(revalidate(&prepared(2), false, &Terms::default(), &answer), Revalidation::Holds);
 }
 
 // proves: Q-2
 #[test]
 fn a_repair_does_not_ask_again_whether_a_plain_target_may_go() {
     let (mut record, mut answer) = (prepared(2), admissible(2));
-    record.base.payload.predecessor = Some(plain(OLD));
+    record.payload.predecessor = Some(plain(OLD));
     for (at, member) in (1..).zip(&mut answer.members) {
         member.tables.insert(TARGET.into(), fact(plain(OLD), at));
     }
-    assert_ne!(still_admissible(&record, false, &Terms::default(), &answer), Revalidation::Holds);
+    assert_ne!(revalidate(&record, false, &Terms::default(), &answer), Revalidation::Holds);
     assert_eq!(new_table::judge(&record, false, &Terms::default(), &answer), Revalidation::Holds);
 }
 

@@ -80,12 +80,9 @@ pub(crate) fn under_root(root: RootId, read: &AuthorityRead) -> Result<(), Findi
 /// A server for people, by a record that was read with it; by its UUID where there is none.
 fn known(server: &ServerUuid, read: &AuthorityRead) -> String {
     let rows = read.rows.iter().filter_map(|(_, row)| row.as_ref());
-    let mut records = rows.filter_map(|row| Record::decode_extended(&row.row).ok());
-    let known = records.find(|(record, _)| record.payload.inventory.by_uuid(server).is_some());
-    known.map_or_else(
-        || format!("server {server}"),
-        |(record, _)| record.payload.inventory.name_of_server(server),
-    )
+    let mut records = rows.filter_map(|row| Record::decode(&row.row).ok());
+    let known = records.find(|record| record.payload.inventory.by_uuid(server).is_some());
+    known.map_or_else(|| format!("server {server}"), |record| record.payload.inventory.name_of_server(server))
 }
 
 /// B-5 (m): whether the facade, as every member shows it, is one and bound to exactly these members.

@@ -6,12 +6,12 @@ use crate::admission::checks::{ContentAsk, recheck};
 use crate::admission::distribution::outdated;
 use crate::admission::placed::appeared;
 use crate::admission::references::{Standing, Survey};
-use crate::admission::revalidation::{Revalidation, still_admissible};
+use crate::admission::revalidation::{Revalidation, revalidate};
 use crate::admission::{inventory, partitions, rebuild};
 use crate::driver::intent::invariant;
 use crate::observation::database::is_replicated;
 use crate::observation::rebuild::SnapshotRequest;
-use crate::record::FullRecord;
+use crate::record::Record;
 use crate::record::rebuild::{Rebuild, rebuild_key};
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
@@ -20,7 +20,7 @@ use crate::types::rule::Rule;
 /// The order of the last check. It scans no rows, because it holds the record. `warnings` gets the target's writers.
 pub(crate) fn last_check(
     it: &Examination<'_>,
-    record: &FullRecord,
+    record: &Record,
     set_has_committed: bool,
     warnings: &mut Vec<Finding>,
 ) -> Result<(), Objection> {
@@ -62,11 +62,7 @@ impl From<Stop> for Objection {
     }
 }
 
-fn same_tables(
-    it: &Examination<'_>,
-    record: &FullRecord,
-    warnings: &mut Vec<Finding>,
-) -> Result<(), Objection> {
+fn same_tables(it: &Examination<'_>, record: &Record, warnings: &mut Vec<Finding>) -> Result<(), Objection> {
     let (names, others) = (&record.payload.names, &record.extension.others);
     let declared = it.intent.declared_internal_replication;
     let ask = || Objection::Needs(Read::Members(admission_ask(&it.intent.names)));
@@ -83,12 +79,12 @@ fn same_tables(
         let message = "database: its engine changed after the publication was admitted";
         against.push(Rule::D1.waits(ErrorCode::IdentityDrift, message));
     }
-    let tables = still_admissible(record, declared, it.terms, members);
+    let tables = revalidate(record, declared, &it.intent.terms, members);
     holds(tables.and(against.into_iter().next()), Objection::Changed)
 }
 
 /// Y-7: a replica that cannot say whether the pause still holds releases the record too, because writers are waiting.
-fn sealed_rebuild(it: &Examination<'_>, record: &FullRecord) -> Result<Option<Rebuild>, Objection> {
+fn sealed_rebuild(it: &Examination<'_>, record: &Record) -> Result<Option<Rebuild>, Objection> {
     if record.extension.rebuild.is_none() || it.facts.members.is_none() {
         return Ok(None);
     }
@@ -106,17 +102,13 @@ fn same_rebuild(it: &Examination<'_>, sealed: Option<Rebuild>) -> Result<(), Obj
     rebuild::unchanged(&sealed, snapshot).map_err(Objection::Changed)
 }
 
-fn same_partitions(
-    it: &Examination<'_>,
-    record: &FullRecord,
-    set_has_committed: bool,
-) -> Result<(), Objection> {
+fn same_partitions(it: &Examination<'_>, record: &Record, set_has_committed: bool) -> Result<(), Objection> {
     let Some(admitted) = &record.extension.partial else { return Ok(()) };
     it.is_no_target(&it.intent.names)?;
     let subject = partitions::Subject {
         names: &it.intent.names,
         rows: it.intent.rows,
-        terms: it.terms,
+        terms: &it.intent.terms,
         inventory: &record.payload.inventory,
         by_member: &record.tables(),
         replicated_database: record.extension.database.is_some(),
@@ -133,15 +125,15 @@ fn same_partitions(
 }
 
 /// A restarted operator has forgotten the scan, so it admits the publication again too.
-fn same_distribution(it: &Examination<'_>, record: &FullRecord) -> Result<(), Objection> {
+fn same_distribution(it: &Examination<'_>, record: &Record) -> Result<(), Objection> {
     match it.unproved_distribution(&it.intent.names, &record.payload.inventory)? {
         Some(_) => Err(Objection::Changed(outdated())),
         None => Ok(()),
     }
 }
 
-fn same_contents(it: &Examination<'_>, record: &FullRecord) -> Result<(), Objection> {
-    let terms = &it.terms.checks;
+fn same_contents(it: &Examination<'_>, record: &Record) -> Result<(), Objection> {
+    let terms = &it.intent.terms.checks;
     if !terms.apply() {
         return Ok(());
     }
@@ -149,10 +141,10 @@ fn same_contents(it: &Examination<'_>, record: &FullRecord) -> Result<(), Object
     holds(recheck(record, record.extension.checked.as_deref(), terms, contents), Objection::ResultsOutdated)
 }
 
-fn same_references(it: &Examination<'_>, record: &FullRecord) -> Result<(), Objection> {
+fn same_references(it: &Examination<'_>, record: &Record) -> Result<(), Objection> {
     let Some(scanned) = &record.extension.references.scanned else { return Ok(()) };
     // Objects that share an operation may differ in their spec, so the record says what is declared.
-    let mut terms = it.terms.clone();
+    let mut terms = it.intent.terms.clone();
     terms.references.declared.clone_from(&record.extension.references.declared);
     let standing = Standing::of(record);
     let survey = Survey::new(&it.intent.names, &terms, &record.payload.inventory, standing);
@@ -168,7 +160,7 @@ fn same_references(it: &Examination<'_>, record: &FullRecord) -> Result<(), Obje
 }
 
 /// The next admission decides whether the publication fails.
-fn no_new_writes(it: &Examination<'_>, record: &FullRecord, writers: &[Finding]) -> Result<(), Objection> {
+fn no_new_writes(it: &Examination<'_>, record: &Record, writers: &[Finding]) -> Result<(), Objection> {
     let judged = it.keeps_writes(&it.intent.names, &record.tables(), writers);
     judged.map_err(|stop| match stop.into() {
         Objection::Changed(finding) => Objection::Changed(Finding { severity: Severity::Wait, ..finding }),

@@ -15,22 +15,19 @@ mod steps;
 
 pub(crate) use last_check::{Objection, last_check};
 pub use reads::{Answer, Facts, Read};
-pub use review::{
-    Preview, Review, Standing, admission_ask, preview, review, review_references, review_with, where_placed,
-    where_retained,
-};
+pub use review::{Preview, Review, Standing, admission_ask, preview, review};
 pub(crate) use review::{drifted, expired, held_against, held_by};
 pub(crate) use steps::writers;
 
 use crate::admission::checks::Audit;
 use crate::admission::placed::Located;
 use crate::admission::references::Assessment;
-use crate::admission::{Admitted, Terms, preflight};
+use crate::admission::{Admitted, preflight};
 use crate::authority::control_table::FacadeSeen;
 use crate::driver::intent::Intent;
 use crate::observation::database::ReplicatedDatabase;
 use crate::observation::members::MembersAnswer;
-use crate::record::FullSlot;
+use crate::record::Slot;
 use crate::types::canonical::Digest;
 use crate::types::finding::Finding;
 use crate::types::identity::{Names, ServerUuid};
@@ -112,9 +109,8 @@ pub enum Topic {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Examination<'a> {
     pub(crate) intent: &'a Intent,
-    pub(crate) terms: &'a Terms,
     /// None if the target has no record yet.
-    pub(crate) slot: Option<&'a FullSlot>,
+    pub(crate) slot: Option<&'a Slot>,
     /// The control table on each replica. None if `plan` could not read it.
     pub(crate) control_tables: Option<&'a [(ServerUuid, FacadeSeen)]>,
     pub(crate) in_set: bool,

@@ -1,21 +1,16 @@
 //! What the operator would say of a publication before its first write, all of it at once. `plan` shows it.
 
-use super::steps::{complete, standing as references_standing};
-use super::{Examination, Examined, Facts, Purpose, Read, Stop, Topic, admission};
-use crate::admission::placed::Located;
+use super::{Examination, Examined, Facts, Purpose, Read, Topic, admission};
+use crate::admission::Admitted;
 use crate::admission::preflight::PreflightAnswer;
-use crate::admission::references::{Assessment, Survey};
-use crate::admission::{Admitted, Bound, Terms};
 use crate::authority::Now;
 use crate::authority::read::AuthorityRead;
-use crate::driver::intent::{Intent, abandoned, invariant};
-use crate::driver::ports::{Catalog, ControlTable};
+use crate::driver::intent::{Intent, abandoned};
 use crate::driver::record_read::read_record;
 use crate::driver::recreated::earlier_operation;
-use crate::observation::inventory::Inventory;
 use crate::observation::members::{MemberAnswer, MembersAnswer, MembersAsk, Scope};
 use crate::observation::unread::read_failures;
-use crate::record::{Ending, FullSlot, Owner, SCHEMA_VERSION, Slot};
+use crate::record::{Ending, Owner, SCHEMA_VERSION, Slot};
 use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -46,7 +41,7 @@ pub struct Review {
     /// Whose it is.
     pub standing: Standing,
     /// What PREPARED would bind.
-    pub bound: Option<Bound>,
+    pub bound: Option<Admitted>,
     /// Everything that was found, worst first; [`crate::types::finding::Severity::Warn`] stands against nothing.
     pub findings: Vec<Finding>,
 }
@@ -63,17 +58,6 @@ pub fn admission_ask(names: &Names) -> MembersAsk {
     }
 }
 
-/// [`review_with`] the default terms.
-pub fn review(
-    intent: &Intent,
-    read: &AuthorityRead,
-    owner_gone: Option<bool>,
-    answer: &MembersAnswer,
-    preflight: Option<&PreflightAnswer>,
-) -> Review {
-    review_with(intent, &Terms::default(), read, owner_gone, answer, preflight)
-}
-
 /// The whole examination, for `plan`.
 #[derive(Debug, Clone)]
 pub struct Preview {
@@ -88,7 +72,7 @@ pub struct Preview {
 /// Runs every step of admission that the facts allow. `read` is none while the cluster has no control table. `owner_gone` says
 /// whether the owner of a `Prepared` record has been deleted (C-11).
 pub fn preview(
-    (intent, terms): (&Intent, &Terms),
+    intent: &Intent,
     in_set: bool,
     (read, owner_gone): (Option<&AuthorityRead>, Option<bool>),
     facts: &Facts,
@@ -96,7 +80,7 @@ pub fn preview(
     let mut findings = Vec::new();
     let found = read.map(|read| read_record(intent, read, 0));
     let slot = found.iter().flatten().find_map(|found| found.slot.as_ref());
-    let operation = slot.and_then(|slot| earlier_operation(intent, terms, slot)).unwrap_or(intent.operation);
+    let operation = slot.and_then(|slot| earlier_operation(intent, slot)).unwrap_or(intent.operation);
     let intent = &Intent { operation, ..intent.clone() };
     let (slot, standing) = match found {
         Some(Ok(found)) => {
@@ -111,7 +95,6 @@ pub fn preview(
     };
     let examination = Examination {
         intent,
-        terms,
         slot: slot.as_ref(),
         control_tables: read.filter(|_| standing != Standing::Unread).map(|read| read.facades.as_slice()),
         in_set,
@@ -120,7 +103,7 @@ pub fn preview(
         facts,
     };
     let mut examined = admission(&examination);
-    let declares = terms.references.declared.as_ref().map(|list| !list.is_empty());
+    let declares = intent.terms.references.declared.as_ref().map(|list| !list.is_empty());
     let likely = declares.unwrap_or(slot.iter().any(|it| !it.record.extension.references.is_default()));
     let has_guests = examined.references.as_ref().map_or(likely, |found| !found.guests.is_empty());
     if has_guests && !in_set {
@@ -141,11 +124,11 @@ pub fn preview(
         let Examined { mut needs, holders, located, .. } = examined;
         needs.retain(|read| matches!(read, Read::Members(_)));
         let examined = Examined { needs, holders, located, ..Examined::of(intent.names.clone()) };
-        let review = Review { slot: slot.as_ref().map(FullSlot::base), standing, bound: None, findings };
+        let review = Review { slot, standing, bound: None, findings };
         return Preview { review, examined, in_set };
     }
     match standing {
-        Standing::Held => ignore_the_holder((intent, terms), slot.as_ref(), &mut examined),
+        Standing::Held => ignore_the_holder(intent, slot.as_ref(), &mut examined),
         Standing::Unread => examined.against.retain(|(topic, _)| *topic != Topic::History),
         _ => {}
     }
@@ -163,14 +146,14 @@ pub fn preview(
         new
     });
     findings.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
-    let slot = slot.as_ref().map(FullSlot::base);
-    let review = Review { slot, standing, bound: admitted.map(|admitted| admitted.bound), findings };
+    let review = Review { slot, standing, bound: admitted, findings };
     Preview { review, examined, in_set }
 }
 
 /// Drops the findings that may be gone when the operation that holds the record has ended.
-fn ignore_the_holder((intent, terms): (&Intent, &Terms), slot: Option<&FullSlot>, examined: &mut Examined) {
-    let lasts = |it: &Finding| terms.retention.restores.is_some() && it.code == ErrorCode::CandidateNameSpent;
+fn ignore_the_holder(intent: &Intent, slot: Option<&Slot>, examined: &mut Examined) {
+    let lasts =
+        |it: &Finding| intent.terms.retention.restores.is_some() && it.code == ErrorCode::CandidateNameSpent;
     let history = intent.check_slot(slot).err().filter(|finding| !lasts(finding));
     // While its statement is on the way, the target may differ between replicas.
     let is_swapping = slot.is_some_and(|slot| slot.record.phase != Phase::Prepared);
@@ -199,9 +182,8 @@ fn take_reviewed(examined: &mut Examined) -> Vec<Finding> {
 
 /// Judges the record, the tables and preflight; a pass stops at the first thing that stands against it. `owner_gone`: C-11, of
 /// the slot's owner. `preflight`: what was read of [`crate::admission::preflight::Subject::seen`], admissible or not.
-pub fn review_with(
+pub fn review(
     intent: &Intent,
-    terms: &Terms,
     read: &AuthorityRead,
     owner_gone: Option<bool>,
     answer: &MembersAnswer,
@@ -209,60 +191,13 @@ pub fn review_with(
 ) -> Review {
     let mut facts = Facts::default();
     (facts.members, facts.preflight) = (Some(answer.clone()), preflight.cloned());
-    preview((intent, terms), false, (Some(read), owner_gone), &facts).review
-}
-
-/// The intent to review, in which a rollback's candidate is the table under its present name. Also what the record's
-/// history says against the operation.
-pub fn where_retained(intent: &Intent, terms: &Terms, read: &AuthorityRead) -> (Intent, Option<Finding>) {
-    let Preview { review, examined, .. } =
-        preview((intent, terms), false, (Some(read), None), &Facts::default());
-    let history = examined.against.into_iter().filter(|(topic, _)| *topic == Topic::History);
-    let against = history.flat_map(|(_, findings)| findings).find(|it| !review.findings.contains(it));
-    (Intent { names: examined.names, ..intent.clone() }, against)
-}
-
-/// Leaves in the answer of an admission what the holders show, if the target is placed (V-4). [`review_with`] does that itself.
-pub fn where_placed(
-    intent: &Intent,
-    terms: &Terms,
-    read: &AuthorityRead,
-    answer: &mut MembersAnswer,
-) -> Located {
-    let mut facts = Facts::default();
-    facts.members = Some(answer.clone());
-    let examined = preview((intent, terms), false, (Some(read), None), &facts).examined;
-    *answer = examined.holders;
-    examined.located
-}
-
-/// What a pass would find of an admissible publication's references, with the scans in `terms`. It writes nothing.
-///
-/// # Errors
-/// Why a record cannot be used now.
-pub async fn review_references(
-    (intent, terms): (&Intent, &Terms),
-    inventory: &Inventory,
-    control: &impl ControlTable,
-    catalog: &impl Catalog,
-) -> Result<Assessment, Finding> {
-    let own = references_standing(intent, &control.read_all(&intent.key().to_string()).await)?;
-    let (survey, mut facts) = (Survey::new(&intent.names, terms, inventory, own), Facts::default());
-    loop {
-        match complete(survey.clone(), intent, &facts) {
-            Ok(survey) => return Ok(survey.assess(terms.checks.measured.as_ref())),
-            Err(Stop::Needs(read)) => facts.add(read.perform(control, catalog).await),
-            Err(Stop::Against(findings)) => {
-                return Err(findings.into_iter().next().unwrap_or_else(invariant));
-            }
-        }
-    }
+    preview(intent, false, (Some(read), owner_gone), &facts).review
 }
 
 /// As [`crate::driver::Driver`] takes it: own, foreign or free.
 fn standing(
     intent: &Intent,
-    slot: Option<&FullSlot>,
+    slot: Option<&Slot>,
     owner_gone: Option<bool>,
     findings: &mut Vec<Finding>,
 ) -> Standing {
@@ -301,11 +236,11 @@ fn standing(
 }
 
 /// The target no longer is what a completed operation published, or not every member could say (H-2).
-pub(crate) fn drifted(slot: &FullSlot, answer: &MembersAnswer) -> Option<Finding> {
+pub(crate) fn drifted(slot: &Slot, answer: &MembersAnswer) -> Option<Finding> {
     let payload = &slot.record.payload;
     let target = &payload.names.target;
     let is = |member: &MemberAnswer| {
-        let own = slot.record.extension.tables_of(payload, &member.server_uuid);
+        let own = slot.record.tables_of(&member.server_uuid);
         member.tables.get(target).and_then(|fact| fact.identity()) == Some(&own.desired)
     };
     if answer.members.iter().all(is) {
@@ -321,7 +256,7 @@ pub(crate) fn drifted(slot: &FullSlot, answer: &MembersAnswer) -> Option<Finding
     Some(Rule::H2.blocks(ErrorCode::IdentityDrift, message))
 }
 
-fn under_way(slot: &FullSlot) -> Finding {
+fn under_way(slot: &Slot) -> Finding {
     let message =
         format!("this publication already holds the Keeper record ({}); see its status", slot.record.phase);
     Rule::C8.waits(ErrorCode::AuthorityConflict, message).because(FindingCause::AlreadyRunning)
@@ -334,7 +269,7 @@ pub(crate) fn expired(intent: &Intent) -> Option<Finding> {
 }
 
 /// Who holds the slot, for people (C-8).
-pub(crate) fn held_by(slot: &FullSlot) -> Finding {
+pub(crate) fn held_by(slot: &Slot) -> Finding {
     let payload = &slot.record.payload;
     let holder = match slot.record.is_move() {
         true if slot.record.is_transition() => {
@@ -347,7 +282,7 @@ pub(crate) fn held_by(slot: &FullSlot) -> Finding {
 }
 
 /// The same for an object that may have the holder's name, because it was created again.
-pub(crate) fn held_against(slot: &FullSlot, asking: &Owner) -> Finding {
+pub(crate) fn held_against(slot: &Slot, asking: &Owner) -> Finding {
     let owner = &slot.record.payload.owner;
     let is_namesake = (&owner.namespace, &owner.name) == (&asking.namespace, &asking.name);
     let holder = match is_namesake {
@@ -370,7 +305,7 @@ pub(crate) fn held_against(slot: &FullSlot, asking: &Owner) -> Finding {
     held(slot, &format!("{holder} in another Kubernetes cluster"), next)
 }
 
-fn held(FullSlot { record, .. }: &FullSlot, holder: &str, next: &str) -> Finding {
+fn held(Slot { record, .. }: &Slot, holder: &str, next: &str) -> Finding {
     let (operation, phase) = (record.operation.short(), record.phase);
     let message =
         format!("the target's Keeper record is held by {holder} (operation {operation}, {phase}){next}");
@@ -378,7 +313,7 @@ fn held(FullSlot { record, .. }: &FullSlot, holder: &str, next: &str) -> Finding
 }
 
 /// B-7 (m), C-9, api: what the slot's history and the record's size refuse.
-fn refused(intent: &Intent, slot: Option<&FullSlot>, bound: Option<Admitted>) -> Option<Finding> {
+fn refused(intent: &Intent, slot: Option<&Slot>, bound: Option<Admitted>) -> Option<Finding> {
     // A record's size depends on no clock and no token's value.
     let (now, random) = (Now { boot_ms: 0, wall_ms: 0 }, Random([0; 32]));
     match bound {

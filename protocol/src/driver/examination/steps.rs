@@ -11,7 +11,7 @@ use crate::admission::placed::{in_force, locate};
 use crate::admission::rebuild::{self, Gate};
 use crate::admission::references::{self, Survey};
 use crate::admission::writes::{Protected, Writes, in_flight};
-use crate::admission::{Admitted, admit_with, age, inventory, preflight, retention};
+use crate::admission::{Admitted, admit, age, inventory, preflight, retention};
 use crate::authority::control_table::bound_to;
 use crate::authority::read::AuthorityRead;
 use crate::driver::intent::Intent;
@@ -19,7 +19,7 @@ use crate::driver::record_read::read_record;
 use crate::observation::database::{DatabaseAsk, LogEntries, is_replicated};
 use crate::observation::inventory::Inventory;
 use crate::observation::partitions::{PartitionAnswer, PartitionAsk};
-use crate::record::{FullSlot, MemberTables, Recent, Retained};
+use crate::record::{MemberTables, Recent, Retained, Slot};
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::identity::{Names, target_key};
@@ -27,7 +27,8 @@ use crate::types::rule::Rule;
 use std::cmp::Reverse;
 
 pub(super) fn history(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
-    let Examination { intent, terms, slot, .. } = *it;
+    let Examination { intent, slot, .. } = *it;
+    let terms = &intent.terms;
     let generations = it.generations();
     let restored = retention::restored(&intent.names, &terms.retention, &generations).and_then(|kept| {
         let recorded = kept.zip(slot).map(|(kept, slot)| (kept, &slot.record.payload.inventory));
@@ -53,11 +54,11 @@ pub(super) fn history(it: &Examination<'_>, found: &mut Examined) -> Result<(), 
 
 /// What the spec and the record say against the list of partitions. `kept` is the table that a rollback restores.
 fn partitions_in_history(it: &Examination<'_>, kept: Option<&Retained>) -> Option<Finding> {
-    let asked = &it.terms.partitions;
+    let asked = &it.intent.terms.partitions;
     if let Some(fault) = asked.faults(&it.intent.names).into_iter().next() {
         return Some(fault);
     }
-    let FullSlot { record, version } = it.slot?;
+    let Slot { record, version } = it.slot?;
     if asked.apply() && record.extension.placement.is_some() {
         let message = "partitions: the target has a TablePlacement, so it can be published only as a whole";
         return Some(Rule::T2.blocks(ErrorCode::UnsupportedTopology, message));
@@ -81,13 +82,13 @@ fn partitions_in_history(it: &Examination<'_>, kept: Option<&Retained>) -> Optio
 }
 
 pub(super) fn replicas(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
-    let (declared, restores) = (it.intent.declared_internal_replication, it.terms.retention.restores);
+    let (declared, restores) = (it.intent.declared_internal_replication, it.intent.terms.retention.restores);
     found.holders = it.facts.members.clone().ok_or_else(|| Read::Members(admission_ask(&found.names)))?;
     if let Some(placement) = in_force(it.slot, restores) {
         found.located = locate(&found.names, (declared, restores.is_some()), &placement, &mut found.holders);
     }
     found.subject = preflight::Subject::seen(&found.names, declared, &found.holders)
-        .map(|subject| subject.under(it.intent.rows, it.terms).beside(found.located.others.clone()));
+        .map(|subject| subject.under(it.intent.rows, &it.intent.terms).beside(found.located.others.clone()));
     Ok(())
 }
 
@@ -114,10 +115,10 @@ pub(super) fn placement(_: &Examination<'_>, found: &mut Examined) -> Result<(),
 }
 
 pub(super) fn tables(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
-    let Examination { intent, terms, .. } = *it;
+    let (intent, terms) = (it.intent, &it.intent.terms);
     let (names, holders, located) = (&found.names, &found.holders, &found.located);
     let mut against = Vec::new();
-    // `admit_with` reports replicas that do not agree on who they are.
+    // `admit` reports replicas that do not agree on who they are.
     if let Ok(now) = inventory(&names.cluster, intent.declared_internal_replication, holders) {
         if let Some(slot) = it.slot {
             let inventories = (&slot.record.payload.inventory, &now);
@@ -127,7 +128,7 @@ pub(super) fn tables(it: &Examination<'_>, found: &mut Examined) -> Result<(), S
         found.warnings.splice(..0, warnings);
         against.extend(writers);
     }
-    match admit_with(names, intent.rows, intent.declared_internal_replication, terms, holders) {
+    match admit(names, intent.rows, intent.declared_internal_replication, terms, holders) {
         Ok(admitted) => {
             let (database, others) = (found.database.clone(), located.others.clone());
             found.admitted = Some(Admitted { database, others, ..admitted });
@@ -161,10 +162,10 @@ pub(super) fn turn(it: &Examination<'_>, found: &mut Examined) -> Result<(), Sto
 
 /// The last check does not repeat this step: it finds the same two tables, or releases the record.
 pub(super) fn age(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
-    let is_exempt = it.terms.retention.restores.is_some() || it.terms.partitions.apply();
+    let is_exempt = it.intent.terms.retention.restores.is_some() || it.intent.terms.partitions.apply();
     let replaces = |admitted: &&Admitted| admitted.predecessor.is_some();
     let Some(admitted) =
-        found.admitted.as_ref().filter(replaces).filter(|_| it.terms.refuses_stale && !is_exempt)
+        found.admitted.as_ref().filter(replaces).filter(|_| it.intent.terms.refuses_stale && !is_exempt)
     else {
         return Ok(());
     };
@@ -176,28 +177,29 @@ pub(super) fn target_writes(it: &Examination<'_>, found: &mut Examined) -> Resul
     let Some(admitted) = &mut found.admitted else { return Ok(()) };
     it.keeps_writes(&found.names, &admitted.by_member, &found.warnings)?;
     // A rollback may have to do without a replica, and partitions do not become the live table.
-    let is_new_table = it.terms.retention.restores.is_none() && !it.terms.partitions.apply();
-    if it.terms.refuses_writes && is_new_table && !it.terms.is_filling() {
-        let rebuild = it.terms.rebuild.is_some().then_some(it.intent.operation);
+    let is_new_table = it.intent.terms.retention.restores.is_none() && !it.intent.terms.partitions.apply();
+    if it.intent.terms.refuses_writes && is_new_table && !it.intent.terms.is_filling() {
+        let rebuild = it.intent.terms.rebuild.is_some().then_some(it.intent.operation);
         admitted.loads = Some(it.writes(&found.names, &admitted.by_member)?.loads(rebuild));
     }
     Ok(())
 }
 
 pub(super) fn candidate_name(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
-    match found.admitted.is_some() && it.terms.partitions.apply() {
+    match found.admitted.is_some() && it.intent.terms.partitions.apply() {
         true => it.is_no_target(&found.names),
         false => Ok(()),
     }
 }
 
 pub(super) fn partitions(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
-    let Some(admitted) = found.admitted.as_mut().filter(|_| it.terms.partitions.apply()) else {
+    let Some(admitted) = found.admitted.as_mut().filter(|_| it.intent.terms.partitions.apply()) else {
         return Ok(());
     };
     let parts = it.parts(&found.names)?;
     let replicated = is_replicated(&found.holders);
-    let subject = partitions::Subject::new((&found.names, it.intent.rows), it.terms, admitted, replicated);
+    let subject =
+        partitions::Subject::new((&found.names, it.intent.rows), &it.intent.terms, admitted, replicated);
     let partial = partitions::Subject { in_set: it.in_set, ..subject }.judge(parts)?;
     // The twin is retained. The candidate is dropped.
     admitted.retention.seconds = None;
@@ -219,7 +221,7 @@ pub(super) fn preflight(it: &Examination<'_>, found: &mut Examined) -> Result<()
     let Some(subject) = &found.subject else { return Ok(()) };
     let facts = it.facts.preflight.as_ref().ok_or_else(|| Read::Preflight(subject.ask(&found.names)))?;
     let mut findings = subject.judge(&found.names, &it.intent.accepted, facts);
-    findings.splice(..0, rebuild::marked(&found.names, facts).filter(|_| it.terms.rebuild.is_none()));
+    findings.splice(..0, rebuild::marked(&found.names, facts).filter(|_| it.intent.terms.rebuild.is_none()));
     if findings.iter().any(|finding| finding.severity > Severity::Warn) {
         return Err(findings.into());
     }
@@ -231,27 +233,28 @@ pub(super) fn preflight(it: &Examination<'_>, found: &mut Examined) -> Result<()
 pub(super) fn references(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
     let Some(admitted) = &mut found.admitted else { return Ok(()) };
     let standing = it.slot.map(|slot| references::Standing::of(&slot.record));
-    let survey = Survey::new(&found.names, it.terms, &admitted.inventory, standing.unwrap_or_default());
-    let assessed = complete(survey, it.intent, it.facts)?.assess(it.terms.checks.measured.as_ref());
+    let survey =
+        Survey::new(&found.names, &it.intent.terms, &admitted.inventory, standing.unwrap_or_default());
+    let assessed = complete(survey, it.intent, it.facts)?.assess(it.intent.terms.checks.measured.as_ref());
     admitted.assessed = Some(Box::new(assessed.clone()));
     found.references = Some(assessed);
     Ok(())
 }
 
 pub(super) fn rebuild_proof(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
-    let Some(gate) = &it.terms.rebuild else { return Ok(()) };
+    let Some(gate) = &it.intent.terms.rebuild else { return Ok(()) };
     let is_referenced =
         found.references.as_ref().is_some_and(|it| !it.guests.is_empty() || !it.results.is_empty());
     pass_unless(is_referenced.then(rebuild::referenced).or_else(|| gate.unproved()).into_iter().collect())
 }
 
 pub(super) fn rebuild_pause(it: &Examination<'_>, _: &mut Examined) -> Result<(), Stop> {
-    pass_unless(it.terms.rebuild.iter().filter_map(|gate| gate.sealed().err()).collect())
+    pass_unless(it.intent.terms.rebuild.iter().filter_map(|gate| gate.sealed().err()).collect())
 }
 
 /// Judges the results that the terms have. The audit lists the queries that the caller still has to run.
 pub(super) fn checks(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
-    let (terms, references) = (&it.terms.checks, found.references.as_ref());
+    let (terms, references) = (&it.intent.terms.checks, found.references.as_ref());
     let applies = terms.apply() || references.is_some_and(|assessed| !assessed.results.is_empty());
     let Some(admitted) = found.admitted.as_mut().filter(|_| applies) else { return Ok(()) };
     let contents = it.facts.contents(ContentAsk::new(&found.names, terms))?;
@@ -269,7 +272,7 @@ pub(super) fn checks(it: &Examination<'_>, found: &mut Examined) -> Result<(), S
 impl<'a> Examination<'a> {
     /// A rebuild deals with the writers itself (Y-6). Inserts that its pause refuses must not hold up the switch.
     pub(super) fn activity(&self) -> Option<&'a ActivityAnswer> {
-        self.facts.activity.as_ref().filter(|_| self.terms.rebuild.is_none())
+        self.facts.activity.as_ref().filter(|_| self.intent.terms.rebuild.is_none())
     }
 
     fn generations(&self) -> Vec<Retained> {
@@ -289,8 +292,8 @@ impl<'a> Examination<'a> {
         tables: &[MemberTables],
         warnings: &[Finding],
     ) -> Result<(), Stop> {
-        let Some(protected) = Protected::by(self.terms, &self.generations()) else { return Ok(()) };
-        self.writes(names, tables)?.judge(protected, names, &self.terms.partitions.list)?;
+        let Some(protected) = Protected::by(&self.intent.terms, &self.generations()) else { return Ok(()) };
+        self.writes(names, tables)?.judge(protected, names, &self.intent.terms.partitions.list)?;
         // Nothing tells which partitions a running INSERT will reach.
         let writers = warnings.iter().filter(|it| it.is_about(Rule::N3) && !names.is_partial());
         pass_unless(writers.cloned().map(in_flight).collect())
@@ -302,7 +305,7 @@ impl<'a> Examination<'a> {
     }
 
     pub(super) fn parts(&self, names: &Names) -> Result<&'a PartitionAnswer, Stop> {
-        let ask = || Read::Partitions(PartitionAsk::new(names, &self.terms.partitions.list));
+        let ask = || Read::Partitions(PartitionAsk::new(names, &self.intent.terms.partitions.list));
         Ok(self.facts.partitions.as_ref().ok_or_else(ask)?)
     }
 
@@ -312,7 +315,7 @@ impl<'a> Examination<'a> {
         names: &Names,
         inventory: &Inventory,
     ) -> Result<Option<Distribution>, Stop> {
-        let Some(ask) = distribution::ask(names, self.terms) else { return Ok(None) };
+        let Some(ask) = distribution::ask(names, &self.intent.terms) else { return Ok(None) };
         let layouts = self.facts.layouts.as_ref().ok_or_else(|| Read::Layouts(ask.clone()))?;
         let layout = Distribution::of(names, &ask, inventory, layouts)?;
         Ok((self.distribution_proved != Some(layout.version())).then_some(layout))

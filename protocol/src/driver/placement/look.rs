@@ -11,7 +11,7 @@ use crate::observation::inventory::Inventory;
 use crate::observation::members::{MemberAnswer, MembersAnswer};
 use crate::observation::unread::read_failures;
 use crate::placement::{Aim, CopiesAnswer, MemberCopies, Subject, Survey};
-use crate::record::{FullSlot, Owner, Placement, Transition};
+use crate::record::{Owner, Placement, Slot, Transition};
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
@@ -21,7 +21,7 @@ use crate::types::rule::Rule;
 /// The target's record, if it has one.
 #[derive(Debug)]
 pub(super) struct Held {
-    pub(super) slot: Option<FullSlot>,
+    pub(super) slot: Option<Slot>,
     /// A server that answered: the one to write to.
     pub(super) server: ServerUuid,
     pub(super) facades: Vec<(ServerUuid, FacadeSeen)>,
@@ -40,7 +40,7 @@ impl Held {
             let message = "replicas returned different versions of the Keeper record; retrying";
             return Err(Rule::C13.waits(ErrorCode::AuthorityUnavailable, message));
         }
-        let slot = first.as_ref().map(FullSlot::decode).transpose();
+        let slot = first.as_ref().map(Slot::decode).transpose();
         let slot = slot.map_err(|error| Rule::C9.blocks(ErrorCode::AuthorityMalformed, error.to_string()))?;
         Ok(Self { slot, server: server.clone(), facades: read.facades })
     }

@@ -11,7 +11,7 @@ use crate::driver::ports::ControlTable;
 use crate::observation::generation::GenerationIdentity;
 use crate::observation::inventory::Member;
 use crate::placement::{Round, Situation, Survey};
-use crate::record::{Extension, FullRecord, MemberTables, Owner, Placement, Transition};
+use crate::record::{Extension, MemberTables, Owner, Placement, Record, Transition};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -76,7 +76,7 @@ impl Change {
         survey: &Survey<'_>,
         now: Now,
         random: &Random,
-    ) -> Result<FullRecord, Finding> {
+    ) -> Result<Record, Finding> {
         let tables = bound_tables(held, survey)?;
         let open = held.slot.as_ref().filter(|_| held.open().is_some());
         let mut record = match open {
@@ -111,7 +111,7 @@ impl Change {
         (survey, desired): (&Survey<'_>, &GenerationIdentity),
         now: Now,
         random: &Random,
-    ) -> Result<FullRecord, Finding> {
+    ) -> Result<Record, Finding> {
         let last = held.slot.as_ref();
         let fenced = last.map(|slot| slot.record.fences()).unwrap_or_default();
         // A transition fences no name itself, so it needs no free place.
@@ -130,13 +130,13 @@ impl Change {
         let deadlines = Deadlines { statement_timeout_ms: 0 };
         let intent = name.intent(owner.clone(), deadlines).for_move(self.operation, candidate);
         let format = record_format(&held.facades);
-        let base = intent.first_record(last, format, survey.inventory.clone(), desired.clone(), now, random);
+        let first = intent.first_record(last, format, survey.inventory.clone(), desired.clone(), now, random);
         let transition = Some(Box::new(self.transition.clone()));
         let references = last.map(|slot| slot.record.references_after()).unwrap_or_default();
         let spans = last.map(|slot| slot.record.spans()).unwrap_or_default();
         let loads = last.map(|slot| slot.record.extension.loads.clone()).unwrap_or_default();
         let extension = Extension { retained, transition, references, spans, loads, ..Extension::default() };
-        let record = FullRecord { base, extension };
+        let record = Record { extension, ..first };
         if !record.can_store() {
             let message = "the operator has not yet upgraded the control table's binding row; retrying";
             return Err(Rule::O2.waits(ErrorCode::AuthorityUnavailable, message));
@@ -150,8 +150,7 @@ fn bound_tables(held: &Held, survey: &Survey<'_>) -> Result<Vec<MemberTables>, F
     let members = &survey.inventory.members;
     let before = |member: &Member| {
         let record = &held.slot.as_ref()?.record;
-        let MemberTables { predecessor, desired } =
-            record.extension.tables_of(&record.payload, &member.server_uuid);
+        let MemberTables { predecessor, desired } = record.tables_of(&member.server_uuid);
         Some(
             predecessor
                 .filter(|_| matches!(record.phase, Phase::Released | Phase::Abandoned))
@@ -174,7 +173,7 @@ impl Held {
     /// Only a verified write gives permits (C-2, C-3, C-6).
     pub(super) async fn write(
         &mut self,
-        record: FullRecord,
+        record: Record,
         orders: Vec<LocalOrder>,
         control: &impl ControlTable,
         now: Now,

@@ -80,7 +80,7 @@ async fn store(
     record.note_once(&note, now.wall_ms);
     record.payload.updated_ms = now.wall_ms;
     match held.write(record, Vec::new(), control, now).await {
-        Ok(_) => Ok(Outcome::Applied(Box::new(held.slot.unwrap_or(slot).base()))),
+        Ok(_) => Ok(Outcome::Applied(Box::new(held.slot.unwrap_or(slot)))),
         Err(why) => cas::reason_to_wait(why).map_or(Ok(Outcome::Halted), Err),
     }
 }

@@ -42,7 +42,6 @@ pub use outcome::retries::Retries;
 pub use outcome::tracker::Tracker;
 pub use repair::Progress;
 
-use crate::admission::Terms;
 use crate::driver::due::Upkeep;
 use crate::driver::intent::Intent;
 use crate::driver::{Memory, Requeue, record_read};
@@ -87,11 +86,6 @@ impl Driver {
     /// What this pass and earlier ones have tried.
     pub fn retries(&self) -> &Retries {
         &self.pass.retries
-    }
-
-    pub(crate) fn with_terms(mut self, terms: Terms) -> Self {
-        self.pass.terms = terms;
-        self
     }
 
     pub(crate) fn with_upkeep(mut self, upkeep: Upkeep) -> Self {

@@ -2,7 +2,6 @@
 
 use super::record_read::{self, SlotRead};
 use super::{End, Memory, Met, PortCall, Progress, Report, Retries, Tick};
-use crate::admission::Terms;
 use crate::authority::control_table::FacadeSeen;
 use crate::authority::read::AuthorityRead;
 use crate::driver::due::Upkeep;
@@ -14,7 +13,7 @@ use crate::driver::publication::in_set::gates::InSet;
 use crate::driver::publication::observe::Observed;
 use crate::observation::inventory::Inventory;
 use crate::observation::members::{MemberAnswer, MembersAnswer, MembersAsk, Scope};
-use crate::record::{Extension, FullSlot};
+use crate::record::{Extension, Slot};
 use crate::sql::parse::TableName;
 use crate::types::finding::Finding;
 use crate::types::identity::{CorrelationToken, ServerUuid};
@@ -23,13 +22,12 @@ use crate::types::rule::Rule;
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Pass {
     pub(crate) intent: Intent,
-    pub(super) terms: Terms,
     /// The pass serves no publication, and does what is due.
     pub(super) upkeep: Option<Upkeep>,
     pub(super) memory: Memory,
     pub(crate) retries: Retries,
     /// The record that the next write replaces.
-    pub(super) seen_slot: Option<FullSlot>,
+    pub(super) seen_slot: Option<Slot>,
     /// Of the last read or write, even if the pass does not go on with that record. The conclusion shows it.
     pub(crate) extension: Extension,
     /// The server to write to: one that answered in this pass.
@@ -53,7 +51,6 @@ impl Pass {
     pub(super) fn new(intent: Intent, memory: Memory) -> Self {
         Self {
             intent,
-            terms: Terms::default(),
             upkeep: None,
             memory,
             retries: Retries::default(),
@@ -84,13 +81,13 @@ impl Pass {
     }
 
     /// The record's owner is an object of another Kubernetes cluster.
-    pub(crate) fn is_foreign(&self, slot: &FullSlot) -> bool {
+    pub(crate) fn is_foreign(&self, slot: &Slot) -> bool {
         slot.record.payload.owner.kube_uid != self.intent.owner.kube_uid
     }
 
     /// The tables whose records must be held while this one is published (U-3). Known once it has passed its checks.
     pub(crate) fn guests(&self) -> Vec<TableName> {
-        self.terms.guests.iter().chain(&self.admission.guests).cloned().collect()
+        self.intent.terms.guests.iter().chain(&self.admission.guests).cloned().collect()
     }
 
     pub(super) fn ask(&self, names: Vec<String>) -> MembersAsk {
@@ -137,14 +134,14 @@ impl Pass {
         Ok(found)
     }
 
-    pub(super) fn note_written(&mut self, slot: &FullSlot) {
+    pub(super) fn note_written(&mut self, slot: &Slot) {
         self.extension.clone_from(&slot.record.extension);
         self.seen_slot = Some(slot.clone());
         self.set.note(Some(slot));
     }
 
     /// The wait counts from this observer's first read of the version (D-5).
-    pub(crate) fn remember(&mut self, slot: &FullSlot, tick: &Tick) {
+    pub(crate) fn remember(&mut self, slot: &Slot, tick: &Tick) {
         if self.memory.seen.is_none_or(|(version, _)| version != slot.version) {
             self.memory.seen = Some((slot.version, tick.now.boot_ms));
             self.memory.attempt = 0;

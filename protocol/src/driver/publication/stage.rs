@@ -24,7 +24,7 @@ use crate::driver::publication::observe::Observing;
 use crate::driver::publication::observe::overdue::Diagnosing;
 use crate::driver::publication::observe::torn_reads::Confirming;
 use crate::driver::publication::repair::new_table::NewTableCheck;
-use crate::record::FullSlot;
+use crate::record::Slot;
 use crate::types::finding::Finding;
 
 /// The stage whose call the shell is performing.
@@ -117,13 +117,13 @@ pub(crate) enum Then {
     /// The same for a read of the target's record on every replica.
     ReadRecord(Stage),
     /// Nothing stands against the operation, so it takes the free record.
-    Take(Option<FullSlot>, Admitted),
+    Take(Option<Slot>, Admitted),
     /// The operation holds the record, and has sent nothing.
-    Prepared(FullSlot),
+    Prepared(Slot),
     /// The operation frees the record, and then reports the finding.
-    Release(FullSlot, Option<Finding>),
+    Release(Slot, Option<Finding>),
     Write(Update),
-    Observe(FullSlot),
+    Observe(Slot),
     /// The pass ends, because the cluster is suspended or the process is stopping.
     HoldBack,
     /// The pass ends. The findings decide whether it counts as waiting or as blocked (F-3).
@@ -132,7 +132,7 @@ pub(crate) enum Then {
 }
 
 impl Then {
-    pub(crate) fn write(from: &FullSlot, write: impl Into<Write>, after: After) -> Self {
+    pub(crate) fn write(from: &Slot, write: impl Into<Write>, after: After) -> Self {
         Self::Write(Update { from: from.clone(), write: write.into(), after })
     }
 

@@ -6,7 +6,7 @@ use super::stop::Step;
 use crate::driver::cas;
 use crate::driver::intent::{invariant, release};
 use crate::record::rebuild::Ending;
-use crate::record::{self, FullRecord, FullSlot};
+use crate::record::{self, Record, Slot};
 use crate::types::code::ErrorCode;
 use crate::types::identity::target_key;
 use crate::types::phase::Phase;
@@ -25,18 +25,18 @@ pub(super) enum Fate {
 }
 
 /// Also gives the target's record, if the publication holds it as `Prepared`.
-pub(super) async fn read_fate(run: &Run<'_, impl Statements>) -> Step<(Fate, Option<FullSlot>)> {
+pub(super) async fn read_fate(run: &Run<'_, impl Statements>) -> Step<(Fate, Option<Slot>)> {
     if matches!(run.record.ending, Some(Ending::Switched { .. })) {
         return Ok((Fate::Switched, None));
     }
     let names = &run.record.names;
     let key = target_key(run.request.root, &names.cluster, &names.database, &names.target);
     let Some(found) = run.journal.read(&key.to_string()).await? else { return Ok((Fate::Unchanged, None)) };
-    let record = FullRecord::decode(&found.row)
+    let record = Record::decode(&found.row)
         .map_err(|error| Rule::C9.blocks(ErrorCode::AuthorityMalformed, error.to_string()))?;
     let is_own = record.extension.rebuild.as_ref().is_some_and(|it| it.uid == run.record.owner.uid);
     if is_own && record.phase == Phase::Prepared {
-        return Ok((Fate::Unchanged, Some(FullSlot { record, version: found.version })));
+        return Ok((Fate::Unchanged, Some(Slot { record, version: found.version })));
     }
     if is_own && !record.phase.is_final() {
         return Ok((Fate::Dispatched, None));

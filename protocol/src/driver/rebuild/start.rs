@@ -80,8 +80,8 @@ async fn check_target(request: &Request, journal: &Journal<'_, impl Statements>)
     let names = &request.names;
     let key = target_key(request.root, &names.cluster, &names.database, &names.target);
     let Some(found) = journal.read(&key.to_string()).await? else { return Ok(()) };
-    let Ok((record, extension)) = Record::decode_extended(&found.row) else { return Ok(()) };
-    if extension.placement.is_some() || extension.transition.is_some() {
+    let Ok(record) = Record::decode(&found.row) else { return Ok(()) };
+    if record.extension.placement.is_some() || record.extension.transition.is_some() {
         let message = "target: it has a TablePlacement, and a rebuild needs the table on every replica";
         return Err(Rule::Y1.blocks(ErrorCode::UnsupportedTopology, message));
     }

@@ -6,7 +6,7 @@ use super::pass::{Pass, Table};
 use crate::driver::{
     Conclusion, End, Held, Memory, Met, ObjectState, Report, Requeue, RetryStatus, Tick, troubled,
 };
-use crate::record::{Ending, FullSlot, SetEnding};
+use crate::record::{Ending, SetEnding};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -105,8 +105,8 @@ impl Pass {
                 audit.findings.splice(..0, self.finding.clone());
             }
         }
-        let (slot, extension) = shown.map(FullSlot::split).unzip();
-        let mut conclusion = SetConclusion::of(&objects, Report { slot, ..report }, all);
+        let extension = shown.as_ref().map(|slot| slot.record.extension.clone());
+        let mut conclusion = SetConclusion::of(&objects, Report { slot: shown, ..report }, all);
         (conclusion.set.extension, conclusion.set.met) = (extension.unwrap_or_default(), met);
         (conclusion.approval_digest, conclusion.writes) = (self.approval_digest, writes);
         self.tracker.tables = self.tables.into_iter().map(|table| (table.name, table.tracker)).collect();
@@ -153,7 +153,7 @@ impl Pass {
         let mut report = table.report.take().unwrap_or_else(idle);
         let own =
             table.known.as_ref().filter(|slot| is_held || slot.record.operation == table.intent.operation);
-        report.slot = own.map(FullSlot::base);
+        report.slot = own.cloned();
         report.passed.extend(table.freed);
         report.converged |= is_held;
         let ruled = report.slot.as_ref().and_then(|slot| slot.record.ruled());

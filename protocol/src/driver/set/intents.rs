@@ -10,11 +10,12 @@ use crate::sql::parse::TableName;
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::identity::{CANDIDATE_INFIX, Names, Random, RowExpectation};
 
-/// The surroundings of `like`, for another table and nothing that an object's status says.
+/// The surroundings of `like`, for another table and nothing that an object's spec or status says.
 pub(super) fn about(like: &Intent, table: &TableName) -> Intent {
     let TableName { database, table: target } = table.clone();
     Intent {
         names: Names { database, target, ..like.names.clone() },
+        terms: Terms::default(),
         behind: None,
         witnessed: None,
         replaces: None,
@@ -32,6 +33,7 @@ pub(super) fn recorded(like: &Intent, record: &Record) -> Intent {
         rows: payload.rows,
         plan: payload.plan_digest,
         owner: payload.owner.clone(),
+        terms: recorded_terms(&record.extension),
         deleted: false,
         deadline_passed: false,
         denied: None,
@@ -41,7 +43,7 @@ pub(super) fn recorded(like: &Intent, record: &Record) -> Intent {
 }
 
 /// Admission has judged the layout, and the last check compares the tables with those that it bound.
-pub(super) fn recorded_terms(extension: &Extension) -> Terms {
+fn recorded_terms(extension: &Extension) -> Terms {
     let list = extension.partial.as_ref().map(|partial| partial.partitions.clone()).unwrap_or_default();
     Terms {
         automatic_repair: true,

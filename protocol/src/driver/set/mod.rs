@@ -100,8 +100,8 @@ pub async fn reconcile<C: ControlTable, K: Catalog, D: Ddl, O: Owners, E: Enviro
     }
     // A set takes several records, so it has no place in the queue of any one target.
     tables.iter_mut().for_each(|table| table.intent.behind = None);
-    introduce(&mut tables.iter_mut().map(|it| (&it.intent.names, &mut it.terms)).collect::<Vec<_>>());
-    let demand = Demand::take(tables.iter_mut().map(|table| &mut table.terms.checks).collect());
+    introduce(&mut tables.iter_mut().map(|it| (&it.intent.names, &mut it.intent.terms)).collect::<Vec<_>>());
+    let demand = Demand::take(tables.iter_mut().map(|table| &mut table.intent.terms.checks).collect());
     publish(tables, Some(demand), tracker, ports, hold, written).await
 }
 
@@ -113,7 +113,7 @@ pub(super) async fn reconcile_alone(
     hold: impl Fn() -> Option<Held>,
     written: impl Fn(Phase),
 ) -> Conclusion {
-    request.terms.checks.bound = request.terms.checks.apply();
+    request.intent.terms.checks.bound = request.intent.terms.checks.apply();
     let names = &request.intent.names;
     let name = TableName { database: names.database.clone(), table: names.target.clone() };
     let mut set = tracker.set.take().unwrap_or_default();
@@ -143,8 +143,8 @@ async fn publish(
     let alone = demand.is_none();
     pass.demand = demand.unwrap_or_default();
     let mut asked = Vec::new();
-    for Request { object, intent, terms, inputs_digest } in tables {
-        let table = pass.ask(intent, terms);
+    for Request { object, intent, inputs_digest } in tables {
+        let table = pass.ask(intent);
         table.tracker.before_pass(object, &mut table.intent, &inputs_digest);
         asked.push((object, inputs_digest));
     }

@@ -3,7 +3,6 @@
 use super::approval::Demand;
 use super::coordinator::{Coordinator, Role, Run};
 use super::{SetTracker, intents};
-use crate::admission::Terms;
 use crate::authority::read::AuthorityRead;
 use crate::authority::{Now, Unverified, Verified};
 use crate::driver::intent::{Intent, invariant};
@@ -11,7 +10,7 @@ use crate::driver::record_read::read_record_at;
 use crate::driver::recreated::earlier_operation;
 use crate::driver::standing::{Change, View, ended};
 use crate::driver::{Driver, Gate, Report, SetStage, Tick, Tracker, unwritten};
-use crate::record::{FullSlot, Membership, SetEnding};
+use crate::record::{Membership, SetEnding, Slot};
 use crate::sql::parse::TableName;
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
@@ -25,12 +24,11 @@ use crate::types::rule::Rule;
 pub(super) struct Table {
     pub(super) name: TableName,
     pub(super) intent: Intent,
-    pub(super) terms: Terms,
     pub(super) tracker: Tracker,
     pub(super) driver: Option<Driver>,
     pub(super) report: Option<Report>,
     /// The newest version of the record that the pass has read or written.
-    pub(super) known: Option<FullSlot>,
+    pub(super) known: Option<Slot>,
     /// The phase in which the coordinator has left the record, if it has freed it.
     pub(super) freed: Option<Phase>,
     /// Why the coordinator could not read or write the record.
@@ -70,12 +68,12 @@ impl Pass {
     }
 
     /// Adds a table that the object asks to publish.
-    pub(super) fn ask(&mut self, intent: Intent, terms: Terms) -> &mut Table {
+    pub(super) fn ask(&mut self, intent: Intent) -> &mut Table {
         let name = TableName { database: intent.names.database.clone(), table: intent.names.target.clone() };
         self.coordinator.enlist(&name, intent.key(), Role::Published);
         let at = self.table(&name);
         let table = &mut self.tables[at];
-        (table.intent, table.terms) = (intent, terms);
+        table.intent = intent;
         table
     }
 
@@ -92,7 +90,6 @@ impl Pass {
             self.tables.push(Table {
                 name: added.name.clone(),
                 intent: intents::about(&self.like, &added.name),
-                terms: Terms::default(),
                 tracker: self.tracker.tables.remove(&added.name).unwrap_or_default(),
                 driver: None,
                 report: None,
@@ -126,8 +123,7 @@ impl Pass {
     /// A set that has ended in another Kubernetes cluster is reported under the ids that it had there (H-2).
     fn recognize(&mut self) {
         let asked = (0..self.tables.len()).take_while(|at| self.role(*at) == Role::Published);
-        let earlier =
-            |Table { intent, terms, known, .. }: &Table| earlier_operation(intent, terms, known.as_ref()?);
+        let earlier = |Table { intent, known, .. }: &Table| earlier_operation(intent, known.as_ref()?);
         let all: Option<Vec<Digest>> = asked.map(|at| earlier(&self.tables[at])).collect();
         for (at, operation) in all.into_iter().flatten().enumerate() {
             self.tables[at].intent.operation = operation;
@@ -135,7 +131,7 @@ impl Pass {
         }
     }
 
-    fn learn(&mut self, at: usize, found: Option<FullSlot>) {
+    fn learn(&mut self, at: usize, found: Option<Slot>) {
         let (table, Some(slot)) = (&mut self.tables[at], found) else { return };
         if self.coordinator.learn(at, View::of(&slot), ended(&slot, table.intent.operation)) {
             table.known = Some(slot);
@@ -145,16 +141,15 @@ impl Pass {
     pub(super) fn admit(&mut self, at: usize) {
         let stage = SetStage::Joining { guest: self.role(at) == Role::Guest, shows: at == 0 };
         let table = &mut self.tables[at];
-        table.start(table.intent.clone(), table.terms.clone(), stage);
+        table.start(table.intent.clone(), stage);
     }
 
     pub(super) fn resume(&mut self, at: usize, ending: Option<SetEnding>) {
         let table = &mut self.tables[at];
         let Some(slot) = &table.known else { return self.refuse(invariant()) };
-        let (intent, terms) =
-            (intents::recorded(&table.intent, &slot.record), intents::recorded_terms(&slot.record.extension));
+        let intent = intents::recorded(&table.intent, &slot.record);
         let stage = SetStage::Committed(slot.record.fence_digest(), ending);
-        table.start(intent, terms, stage);
+        table.start(intent, stage);
     }
 
     pub(super) fn join(&mut self, at: usize, membership: Membership) {
@@ -208,7 +203,7 @@ impl Pass {
                     table.driver.as_ref().is_some_and(|it| it.pass.admission.parents.contains(name))
                 };
                 let children = self.tables.iter().filter(refers).map(|it| it.name.clone()).collect();
-                self.tables[at].terms.references.new_children = children;
+                self.tables[at].intent.terms.references.new_children = children;
             }
         }
         let slots = self.coordinator.tables.iter().filter(|table| table.role != Role::Named).count();
@@ -226,12 +221,7 @@ impl Pass {
     }
 
     /// The server to write to, and the version that the coordinator has judged. None if nothing may be written.
-    pub(super) fn begin_write(
-        &mut self,
-        at: usize,
-        change: &Change,
-        now: Now,
-    ) -> Option<(ServerUuid, FullSlot)> {
+    pub(super) fn begin_write(&mut self, at: usize, change: &Change, now: Now) -> Option<(ServerUuid, Slot)> {
         let Some((slot, server)) = self.tables[at].known.as_ref().zip(self.server.clone()) else {
             self.refuse(invariant());
             return None;
@@ -266,14 +256,14 @@ impl Pass {
     }
 }
 
-fn is_first(slot: &FullSlot) -> bool {
+fn is_first(slot: &Slot) -> bool {
     slot.record.extension.set.as_ref().is_some_and(|set| set.first.is_none())
 }
 
 impl Table {
-    fn start(&mut self, intent: Intent, terms: Terms, stage: SetStage) {
+    fn start(&mut self, intent: Intent, stage: SetStage) {
         let retries = std::mem::take(&mut self.tracker.retries).for_a_set();
         let driver = Driver::new(intent, self.tracker.memory.clone()).with_retries(retries);
-        self.driver = Some(driver.with_terms(terms).in_set(stage));
+        self.driver = Some(driver.in_set(stage));
     }
 }

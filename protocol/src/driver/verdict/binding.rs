@@ -31,7 +31,7 @@ pub struct ClusterName<'a> {
 
 /// What a Rebound without target and operation rests on.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ClusterAfresh {
+pub struct ClusterInspection {
     /// The binding row.
     pub binding: VersionedRow,
     /// Every member, each at its own endpoint.
@@ -40,7 +40,7 @@ pub struct ClusterAfresh {
     pub inventory: Result<Inventory, Finding>,
 }
 
-impl ClusterAfresh {
+impl ClusterInspection {
     /// J-1.
     pub fn digest(&self) -> Digest {
         evidence::cluster_digest(&self.binding, &self.members)
@@ -54,7 +54,7 @@ impl ClusterAfresh {
 pub async fn look_at_cluster<C, K, D, P, E>(
     name: ClusterName<'_>,
     ports: &Ports<'_, C, K, D, P, E>,
-) -> Result<ClusterAfresh, Finding>
+) -> Result<ClusterInspection, Finding>
 where
     C: ControlTable,
     K: Catalog,
@@ -70,7 +70,7 @@ where
     };
     let members = ports.catalog.members(&ask).await;
     let inventory = inventory(name.cluster, name.declared_internal_replication, &members);
-    Ok(ClusterAfresh { binding, members, inventory })
+    Ok(ClusterInspection { binding, members, inventory })
 }
 
 /// One pass over a Rebound that names no slot. `wanted` is the new inventory's digest.

@@ -3,7 +3,7 @@
 use super::{Outcome, SlotName, wait};
 use crate::driver::Memory;
 use crate::driver::ports::ControlTable;
-use crate::record::{Extension, FullSlot};
+use crate::record::Slot;
 use crate::types::code::ErrorCode;
 use crate::types::rule::Rule;
 
@@ -13,12 +13,12 @@ pub async fn pass_excuse(
     (uid, has_ended): (&str, bool),
     memory: &mut Memory,
     control: &impl ControlTable,
-) -> (Outcome, Extension) {
+) -> Outcome {
     let read = control.read_all(&name.key()).await;
     let newest = read.rows.iter().filter_map(|(_, row)| row.as_ref()).max_by_key(|row| row.version);
-    let outcome = match newest.and_then(|row| FullSlot::decode(row).ok()) {
+    match newest.and_then(|row| Slot::decode(row).ok()) {
         Some(slot) if slot.record.extension.absent.as_ref().is_some_and(|it| it.verdict == uid) => {
-            return (Outcome::Applied(Box::new(slot.base())), slot.record.extension);
+            Outcome::Applied(Box::new(slot))
         }
         Some(_) if has_ended => {
             Outcome::Refused(Rule::X4.blocks(ErrorCode::VerdictStale, "the rollback has ended"))
@@ -27,6 +27,5 @@ pub async fn pass_excuse(
             let message = "the rollback has not started with this verdict; its status says what it waits for";
             wait(Rule::X4.waits(ErrorCode::VerdictStale, message), memory)
         }
-    };
-    (outcome, Extension::default())
+    }
 }

@@ -10,7 +10,7 @@ use crate::driver::{Memory, cas};
 use crate::observation::inventory::Inventory;
 use crate::observation::unread::read_failures;
 use crate::placement::{CopiesAsk, outdated};
-use crate::record::{Extension, VersionedRow};
+use crate::record::VersionedRow;
 use crate::sql::parse::TableName;
 use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
@@ -73,12 +73,12 @@ pub async fn follow_record<C: ControlTable, K: Catalog, D: Ddl, P: Processes, E:
     bound: &Inventory,
     deadlines: Deadlines,
     ports: &Ports<'_, C, K, D, P, E>,
-) -> (Outcome, Extension) {
+) -> Outcome {
     let memory = &mut Memory::default();
     let afresh = match inspect(name, deadlines, memory, ports).await {
         Ok(Some(found)) => found,
-        Ok(None) => return (super::no_record(), Extension::default()),
-        Err(finding) => return (wait(finding, memory), Extension::default()),
+        Ok(None) => return super::no_record(),
+        Err(finding) => return wait(finding, memory),
     };
     let now = ports.environment.now();
     store(&afresh, rebound(&afresh, bound, now), now, memory, ports.control).await
@@ -111,8 +111,7 @@ where
         let found = ports.catalog.copies(&CopiesAsk::beginning_with(&name.cluster, &target)).await;
         read_failures(&found.failures).map_or(Ok(()), Err)?;
         let now = ports.environment.now();
-        let Some((server, step)) =
-            outdated::next(&slot.base(), &found, |server| followed.joined_ms(server, now))
+        let Some((server, step)) = outdated::next(&slot, &found, |server| followed.joined_ms(server, now))
         else {
             return Ok(round > 0);
         };

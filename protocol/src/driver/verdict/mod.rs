@@ -12,13 +12,13 @@ mod repair;
 mod set;
 mod waits;
 
-pub use binding::{ClusterAfresh, ClusterName, look_at_cluster, pass_over_cluster};
+pub use binding::{ClusterInspection, ClusterName, look_at_cluster, pass_over_cluster};
 pub use repair::{differences, pass_repair};
 pub(super) use waits::clear_fence;
 pub use waits::{OPERATOR_UID, Waits};
 
-use crate::admission::inventory;
 use crate::admission::preflight::Accepted;
+use crate::admission::{Terms, inventory};
 use crate::authority::Now;
 use crate::authority::control_table::is_of_root;
 use crate::authority::read::AuthorityRead;
@@ -28,16 +28,14 @@ use crate::driver::{Memory, Requeue};
 use crate::observation::database::LogEntries;
 use crate::observation::members::{MembersAsk, Scope};
 use crate::observation::unread::read_failures;
-use crate::record::{
-    Extension, FullRecord, FullSlot, Owner, Record, RecordError, SCHEMA_VERSION, Slot, VersionedRow,
-};
+use crate::record::{Owner, Record, RecordError, Slot, VersionedRow};
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::{CorrelationToken, Names, RootId, RowExpectation, target_key};
 use crate::types::limits::Deadlines;
 use crate::types::rule::Rule;
-use crate::verdict::{Afresh, Decision, Inspection, Verdict, apply, evidence};
+use crate::verdict::{Decision, Inspection, Verdict, evidence, judge};
 use outcome::{already_applied, no_record, store};
 
 /// A slot by name, as a verdict or `inspect` names it.
@@ -74,6 +72,7 @@ impl SlotName {
             owner,
             declared_internal_replication,
             accepted: Accepted::default(),
+            terms: Terms::default(),
             deadlines,
             deleted: false,
             deadline_passed: false,
@@ -120,38 +119,9 @@ pub struct Ports<'a, C, K, D, P, E> {
     pub environment: &'a E,
 }
 
-/// [`look_extended`] for a caller that knows no extension.
-///
-/// # Errors
-/// The same findings, and one for a record that has an extension.
-pub async fn look<C: ControlTable, K: Catalog, D: Ddl, P: Processes, E: Environment>(
-    name: &SlotName,
-    deadlines: Deadlines,
-    memory: &mut Memory,
-    ports: &Ports<'_, C, K, D, P, E>,
-) -> Result<Option<Afresh>, Finding> {
-    match look_extended(name, deadlines, memory, ports).await? {
-        Some((_, extension)) if !extension.is_empty() => {
-            Err(malformed(&RecordError::UnknownVersion(SCHEMA_VERSION.into())))
-        }
-        found => Ok(found.map(|(afresh, _)| afresh)),
-    }
-}
-
-/// Everything of a slot, read afresh (F: record, queue, members, record again); none = no such slot.
-///
-/// # Errors
-/// A finding when members disagree, do not answer or are recovering, or the record moved meanwhile.
-pub async fn look_extended<C: ControlTable, K: Catalog, D: Ddl, P: Processes, E: Environment>(
-    name: &SlotName,
-    deadlines: Deadlines,
-    memory: &mut Memory,
-    ports: &Ports<'_, C, K, D, P, E>,
-) -> Result<Option<(Afresh, Extension)>, Finding> {
-    Ok(inspect(name, deadlines, memory, ports).await?.map(Inspection::split))
-}
-
-async fn inspect(
+/// Everything of a slot, read afresh (F: record, queue, members, record again); none = no such slot. It gives a finding when
+/// members disagree, do not answer or are recovering, or the record moved meanwhile.
+pub async fn inspect(
     name: &SlotName,
     deadlines: Deadlines,
     memory: &mut Memory,
@@ -206,54 +176,32 @@ async fn inspect(
     Ok(Some(Inspection { slot, rows, members, inventory, running, deadlines_past }))
 }
 
-/// Runs one pass over a verdict.
+/// Runs one pass over a verdict, in a process that has served these waits already.
 pub async fn pass<C: ControlTable, K: Catalog, D: Ddl, P: Processes, E: Environment>(
-    name: &SlotName,
-    verdict: &Verdict,
-    deadlines: Deadlines,
-    memory: &mut Memory,
-    ports: &Ports<'_, C, K, D, P, E>,
-) -> Outcome {
-    pass_extended(name, verdict, deadlines, memory, ports).await.0
-}
-
-/// The same, with the extension of the slot in [`Outcome::Applied`].
-pub async fn pass_extended<C: ControlTable, K: Catalog, D: Ddl, P: Processes, E: Environment>(
-    name: &SlotName,
-    verdict: &Verdict,
-    deadlines: Deadlines,
-    memory: &mut Memory,
-    ports: &Ports<'_, C, K, D, P, E>,
-) -> (Outcome, Extension) {
-    pass_after(name, verdict, deadlines, memory, &Waits::default(), ports).await
-}
-
-/// The same, in a process that has served these waits already.
-pub async fn pass_after<C: ControlTable, K: Catalog, D: Ddl, P: Processes, E: Environment>(
     name: &SlotName,
     verdict: &Verdict,
     deadlines: Deadlines,
     memory: &mut Memory,
     waits: &Waits,
     ports: &Ports<'_, C, K, D, P, E>,
-) -> (Outcome, Extension) {
+) -> Outcome {
     let begun = ports.environment.now();
     let mut afresh = match inspect(name, deadlines, memory, ports).await {
         Ok(Some(found)) => found,
-        Ok(None) => return (no_record(), Extension::default()),
-        Err(finding) => return (wait(finding, memory), Extension::default()),
+        Ok(None) => return no_record(),
+        Err(finding) => return wait(finding, memory),
     };
     if let Some(outcome) = already_applied(&afresh.slot, &verdict.uid) {
-        return (outcome, afresh.slot.record.extension);
+        return outcome;
     }
     afresh.deadlines_past |= waits.are_over(&afresh.slot.record, deadlines, begun);
     let now = ports.environment.now();
-    let judged = apply(verdict, &afresh, now);
+    let judged = judge(verdict, &afresh, now);
     // The binding row first, by its own CAS (J-4).
     if let (Ok(next), Decision::Rebound(_)) = (&judged, &verdict.decision)
         && let Some(outcome) = binding::ensure(name.root, &next.cluster(), memory, ports).await
     {
-        return (outcome, afresh.slot.record.extension);
+        return outcome;
     }
     store(&afresh, judged, now, memory, ports.control).await
 }
@@ -276,8 +224,8 @@ pub(super) fn agreed_row(root: RootId, read: &AuthorityRead) -> Result<Option<&V
     Ok(first.as_ref())
 }
 
-fn agreed(root: RootId, read: &AuthorityRead) -> Result<Option<FullSlot>, Finding> {
-    agreed_row(root, read)?.map(FullSlot::decode).transpose().map_err(|error| malformed(&error))
+fn agreed(root: RootId, read: &AuthorityRead) -> Result<Option<Slot>, Finding> {
+    agreed_row(root, read)?.map(Slot::decode).transpose().map_err(|error| malformed(&error))
 }
 
 fn malformed(error: &RecordError) -> Finding {
@@ -294,7 +242,7 @@ async fn running<P: Processes>(record: &Record, processes: &P) -> Option<bool> {
     if ids.is_empty() { Some(false) } else { processes.running(&ids).await }
 }
 
-pub(crate) fn ask(name: &SlotName, record: &FullRecord) -> MembersAsk {
+pub(crate) fn ask(name: &SlotName, record: &Record) -> MembersAsk {
     let mut names = record.table_names();
     names.extend(record.fences().into_iter().map(|fence| fence.name));
     names.sort();

@@ -4,7 +4,7 @@ use super::{Outcome, wait};
 use crate::authority::{Now, Unverified};
 use crate::driver::ports::ControlTable;
 use crate::driver::{Memory, cas};
-use crate::record::{Extension, FullRecord, FullSlot};
+use crate::record::{Record, Slot};
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::rule::Rule;
@@ -14,10 +14,10 @@ pub(super) fn no_record() -> Outcome {
     Outcome::Refused(Rule::J1.blocks(ErrorCode::VerdictStale, "this target has no Keeper record"))
 }
 
-pub(in crate::driver) fn already_applied(slot: &FullSlot, uid: &str) -> Option<Outcome> {
+pub(in crate::driver) fn already_applied(slot: &Slot, uid: &str) -> Option<Outcome> {
     let payload = &slot.record.payload;
     if payload.verdicts.iter().any(|note| note.uid == uid) {
-        return Some(Outcome::Applied(Box::new(slot.base())));
+        return Some(Outcome::Applied(Box::new(slot.clone())));
     }
     payload.earlier_verdicts.iter().any(|earlier| earlier == uid).then_some(Outcome::AppliedEarlier)
 }
@@ -26,24 +26,22 @@ pub(super) fn undecided(finding: Finding, memory: &mut Memory) -> Outcome {
     if finding.severity == Severity::Wait { wait(finding, memory) } else { Outcome::Refused(finding) }
 }
 
-/// Writes the record that a verdict was judged to leave. The extension is that of the slot in [`Outcome::Applied`].
+/// Writes the record that a verdict was judged to leave.
 pub(super) async fn store(
     afresh: &Inspection,
-    judged: Result<FullRecord, Finding>,
+    judged: Result<Record, Finding>,
     now: Now,
     memory: &mut Memory,
     control: &impl ControlTable,
-) -> (Outcome, Extension) {
-    let extension = judged.as_ref().unwrap_or(&afresh.slot.record).extension.clone();
-    let outcome = match (judged, afresh.members.members.first().map(|first| &first.server_uuid)) {
+) -> Outcome {
+    match (judged, afresh.members.members.first().map(|first| &first.server_uuid)) {
         (Err(finding), _) => undecided(finding, memory),
         (_, None) => wait(Rule::B2.waits(ErrorCode::EndpointUnavailable, "no replica responded"), memory),
         (Ok(next), Some(server)) => match cas::write(control, server, Some(&afresh.slot), next, now).await {
-            Ok(written) => Outcome::Applied(Box::new(written.slot.base())),
+            Ok(written) => Outcome::Applied(Box::new(written.slot)),
             Err(why) => unwritten(why, memory),
         },
-    };
-    (outcome, extension)
+    }
 }
 
 /// The next read tells whether the verdict has taken effect, or its evidence is stale.

@@ -7,34 +7,33 @@ use crate::admission::{Terms, activity, new_table};
 use crate::driver::Memory;
 use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Processes};
 use crate::observation::members::MembersAnswer;
-use crate::record::{Direction, Extension};
+use crate::record::Direction;
 use crate::strategy::repair::{is_ordered_by_set, places};
 use crate::types::finding::{Finding, Severity};
 use crate::types::limits::Deadlines;
 use crate::types::rule::Rule;
+use crate::verdict::Inspection;
 use crate::verdict::repair::{RepairVerdict, held, judge};
-use crate::verdict::{Afresh, Inspection};
 
-/// Like [`super::pass_extended`]. [`Outcome::Applied`] means that the direction is stored, not that the repair is done.
+/// Like [`super::pass`]. [`Outcome::Applied`] means that the direction is stored, not that the repair is done.
 pub async fn pass_repair<C: ControlTable, K: Catalog, D: Ddl, P: Processes, E: Environment>(
     name: &SlotName,
     verdict: &RepairVerdict,
     deadlines: Deadlines,
     memory: &mut Memory,
     ports: &Ports<'_, C, K, D, P, E>,
-) -> (Outcome, Extension) {
+) -> Outcome {
     let afresh = match inspect(name, deadlines, memory, ports).await {
         Ok(Some(found)) => found,
-        Ok(None) => return (no_record(), Extension::default()),
-        Err(finding) => return (wait(finding, memory), Extension::default()),
+        Ok(None) => return no_record(),
+        Err(finding) => return wait(finding, memory),
     };
     if let Some(outcome) = already_applied(&afresh.slot, &verdict.uid) {
-        return (outcome, afresh.slot.record.extension);
+        return outcome;
     }
     let is_for_set = afresh.slot.record.is_held_by_set() && !is_ordered_by_set(&afresh.slot.record);
     if verdict.direction == Direction::Revert && is_for_set {
-        let outcome = super::set::revert(name, verdict, &afresh, memory, ports).await;
-        return (outcome, afresh.slot.record.extension);
+        return super::set::revert(name, verdict, &afresh, memory, ports).await;
     }
     let now = ports.environment.now();
     store(&afresh, judge(verdict, &afresh, now), now, memory, ports.control).await
@@ -43,13 +42,7 @@ pub async fn pass_repair<C: ControlTable, K: Catalog, D: Ddl, P: Processes, E: E
 /// The writers of the new table, and where it misses convergence, `rows` or what was checked. A `Finish` verdict accepts all of that.
 ///
 /// Empty if every member serves the new table already, or if a verdict would be refused anyway.
-pub async fn differences<K: Catalog>(
-    name: &SlotName,
-    afresh: &Afresh,
-    extension: &Extension,
-    catalog: &K,
-) -> Vec<Finding> {
-    let afresh = &Inspection::of(afresh, extension);
+pub async fn differences<K: Catalog>(name: &SlotName, afresh: &Inspection, catalog: &K) -> Vec<Finding> {
     let record = &afresh.slot.record;
     let held = held(afresh).unwrap_or_default();
     if held.iter().all(|holding| holding.serves_new) {
@@ -66,7 +59,7 @@ pub async fn differences<K: Catalog>(
     }
     let terms = Terms::default();
     let mut found = new_table::judge(record, name.declared_internal_replication, &terms, &all);
-    if found == Revalidation::Holds && extension.checked.is_some() {
+    if found == Revalidation::Holds && record.extension.checked.is_some() {
         let mut contents = ContentAnswer::default();
         for place in &places {
             let answer = catalog.contents(&place.content_ask(names, &terms.checks)).await;

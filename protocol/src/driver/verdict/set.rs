@@ -5,7 +5,7 @@ use super::{Outcome, Ports, SlotName, agreed, store};
 use crate::driver::Memory;
 use crate::driver::ports::{ControlTable, Environment, Processes};
 use crate::driver::standing::{Change, Standing, View, standing};
-use crate::record::{FullRecord, FullSlot, SetEnding, VerdictNote};
+use crate::record::{Record, SetEnding, Slot, VerdictNote};
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -26,7 +26,7 @@ where
     P: Processes,
     E: Environment,
 {
-    let applied = Outcome::Applied(Box::new(afresh.slot.base()));
+    let applied = Outcome::Applied(Box::new(afresh.slot.clone()));
     let first = match undecided_first(name, verdict, afresh, ports.control).await {
         Ok(Some(first)) => first,
         Ok(None) => return applied,
@@ -36,7 +36,7 @@ where
     let (uid, decision) = (verdict.uid.clone(), verdict.direction.as_str().to_owned());
     let note = VerdictNote { uid, decision, evidence: verdict.evidence, at_ms: now.wall_ms };
     let next = Change::Decide(SetEnding::Revert(note)).apply(&first, now);
-    match store(&Inspection { slot: first, ..afresh.clone() }, Ok(next), now, memory, ports.control).await.0 {
+    match store(&Inspection { slot: first, ..afresh.clone() }, Ok(next), now, memory, ports.control).await {
         Outcome::Applied(_) => applied,
         other => other,
     }
@@ -48,7 +48,7 @@ async fn undecided_first<C: ControlTable>(
     verdict: &RepairVerdict,
     afresh: &Inspection,
     control: &C,
-) -> Result<Option<FullSlot>, Finding> {
+) -> Result<Option<Slot>, Finding> {
     let first = match afresh.slot.record.extension.set.as_ref().and_then(|set| set.first.as_ref()) {
         Some(first) => read(name, &first.target, control).await?,
         None => afresh.slot.clone(),
@@ -88,7 +88,7 @@ async fn undecided_first<C: ControlTable>(
     Ok(Some(first))
 }
 
-fn irreversible(record: &FullRecord) -> Option<&'static str> {
+fn irreversible(record: &Record) -> Option<&'static str> {
     if !record.phase.is_dispatched() || record.ruled().is_some() {
         return None;
     }
@@ -96,7 +96,7 @@ fn irreversible(record: &FullRecord) -> Option<&'static str> {
     is_created.then_some("a first publication in a Replicated database")
 }
 
-async fn read<C: ControlTable>(like: &SlotName, table: &TableName, control: &C) -> Result<FullSlot, Finding> {
+async fn read<C: ControlTable>(like: &SlotName, table: &TableName, control: &C) -> Result<Slot, Finding> {
     let name = SlotName { database: table.database.clone(), target: table.table.clone(), ..like.clone() };
     agreed(name.root, &control.read_all(&name.key()).await)?.ok_or_else(too_early)
 }

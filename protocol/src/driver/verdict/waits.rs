@@ -4,10 +4,10 @@ use super::{Outcome, Ports, SlotName, inspect, store};
 use crate::authority::Now;
 use crate::driver::Memory;
 use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Processes};
-use crate::record::{Extension, Record, Slot};
+use crate::record::{Record, Slot};
 use crate::types::identity::CorrelationToken;
 use crate::types::limits::Deadlines;
-use crate::verdict::{Decision, Verdict, apply};
+use crate::verdict::{Decision, Verdict, judge};
 use std::collections::BTreeMap;
 
 /// Stands for the UID of a verdict in the note that the operator leaves when it clears a fence.
@@ -70,7 +70,7 @@ pub(in crate::driver) async fn clear_fence<
     deadlines: Deadlines,
     waits: &Waits,
     ports: &Ports<'_, C, K, D, P, E>,
-) -> Result<Option<(Slot, Extension)>, Outcome> {
+) -> Result<Option<Slot>, Outcome> {
     let (mut memory, now) = (Memory::default(), ports.environment.now());
     let Ok(Some(mut afresh)) = inspect(name, deadlines, &mut memory, ports).await else {
         return Ok(None);
@@ -80,12 +80,11 @@ pub(in crate::driver) async fn clear_fence<
     let cleared = afresh.slot.record.fences().into_iter().find_map(|fence| {
         let decision = Decision::NameCleared(fence.name);
         let verdict = Verdict { uid: OPERATOR_UID.to_owned(), operation, decision, evidence };
-        apply(&verdict, &afresh, now).ok()
+        judge(&verdict, &afresh, now).ok()
     });
     let Some(next) = cleared else { return Ok(None) };
-    let (outcome, extension) = store(&afresh, Ok(next), now, &mut memory, ports.control).await;
-    match outcome {
-        Outcome::Applied(slot) => Ok(Some((*slot, extension))),
+    match store(&afresh, Ok(next), now, &mut memory, ports.control).await {
+        Outcome::Applied(slot) => Ok(Some(*slot)),
         Outcome::Halted => Err(Outcome::Halted),
         _ => Ok(None),
     }

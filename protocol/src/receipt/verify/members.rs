@@ -2,14 +2,14 @@
 
 use super::Flaws;
 use crate::receipt::seen::{SeenMember, proved, seen_member, state_of};
-use crate::receipt::{Document, ExtendedDocument, Observed};
+use crate::receipt::{Document, Observed};
 use crate::strategy::exchange::classify::{Classification, QueueSummary, classify};
 use crate::strategy::exchange::replica::MemberState;
 use crate::types::identity::ServerUuid;
 use crate::types::phase::Phase;
 use std::collections::BTreeSet;
 
-pub(super) fn check(document: &ExtendedDocument, flaws: &mut Flaws) {
+pub(super) fn check(document: &Document, flaws: &mut Flaws) {
     let account = &document.account;
     let members: BTreeSet<&ServerUuid> = account.members.iter().map(|m| &m.server_uuid).collect();
     let strangers = document.server_versions.keys().any(|server| !members.contains(server));
@@ -45,7 +45,7 @@ pub(super) fn check(document: &ExtendedDocument, flaws: &mut Flaws) {
     }
     let states: Vec<MemberState> = states.into_iter().flatten().collect();
     if account.phase == Phase::Completed {
-        let done = proved(account, &document.extension);
+        let done = proved(document);
         flaws.unless(states.iter().all(|state| *state == done), "NotPublished", || {
             "COMPLETED needs the new table, and no old table, on every replica (G-5)".into()
         });
@@ -56,13 +56,13 @@ pub(super) fn check(document: &ExtendedDocument, flaws: &mut Flaws) {
     }
 }
 
-fn fits(document: &ExtendedDocument, member: &SeenMember, state: &MemberState) -> bool {
+fn fits(document: &Document, member: &SeenMember, state: &MemberState) -> bool {
     let account = &document.account;
     let named = match state {
         MemberState::Retired(name) => account.dispatches.iter().any(|d| d.to.as_ref() == Some(name)),
         _ => true,
     };
-    named && *member == seen_member(account, &document.extension, &member.server_uuid, state)
+    named && *member == seen_member(document, &member.server_uuid, state)
 }
 
 /// F: classified again, where everything that the classifier asks is in the document.

@@ -1,7 +1,7 @@
 //! Orders that the transition table does not have, and times that cannot follow each other.
 
 use super::Flaws;
-use crate::receipt::{Document, ExtendedDocument, Look};
+use crate::receipt::{Document, Look};
 use crate::types::identity::Action;
 use crate::types::phase::{Actor, Phase, edge};
 use std::collections::BTreeSet;
@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 /// Clocks of two operators may differ; more than this is no clock.
 const CLOCK_SKEW_MS_MAX: u64 = 300_000;
 
-pub(super) fn check(document: &ExtendedDocument, flaws: &mut Flaws) {
+pub(super) fn check(document: &Document, flaws: &mut Flaws) {
     times(document, flaws);
     let Some(last) = document.history.last() else {
         flaws.unless(false, "HistoryMissing", || "the receipt has no history".into());

@@ -1,11 +1,11 @@
 //! Q: the steps of a repair, and what they allow.
 
 use super::Flaws;
-use crate::receipt::ExtendedDocument;
+use crate::receipt::Document;
 use crate::record::{Direction, Orderer, Repair};
 use crate::types::phase::Phase;
 
-pub(super) fn check(document: &ExtendedDocument, flaws: &mut Flaws) {
+pub(super) fn check(document: &Document, flaws: &mut Flaws) {
     let account = &document.account;
     let last_order = account.verdicts.iter().rev().find_map(|note| Direction::parse(&note.decision));
     let Some(repair) = document.extension.repair.as_deref() else {
@@ -37,7 +37,7 @@ pub(super) fn check(document: &ExtendedDocument, flaws: &mut Flaws) {
     );
 }
 
-fn on_members(document: &ExtendedDocument, repair: &Repair) -> bool {
+fn on_members(document: &Document, repair: &Repair) -> bool {
     let is_member =
         |place: &(u32, u32)| document.account.members.iter().any(|m| (m.shard, m.replica) == *place);
     repair.steps.iter().flat_map(|step| &step.replicas).all(is_member)

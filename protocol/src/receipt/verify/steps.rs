@@ -1,14 +1,15 @@
 //! Missing, repeated and impossible steps among the dispatches.
 
 use super::Flaws;
+use crate::receipt::Document;
+use crate::record::Repair;
 use crate::record::account::{Account, Sent};
-use crate::record::{Extension, Repair};
 use crate::types::identity::{Action, ServerUuid};
 use crate::types::limits::CLEANUP_EPOCHS_MAX;
 use crate::types::phase::Phase;
 use std::collections::BTreeSet;
 
-pub(super) fn check(account: &Account, extension: &Extension, flaws: &mut Flaws) {
+pub(super) fn check(Document { account, extension, .. }: &Document, flaws: &mut Flaws) {
     let (keeps, repair) = (extension.retention.seconds.is_some(), extension.repair.as_deref());
     epochs(account, flaws);
     phase(account, flaws);

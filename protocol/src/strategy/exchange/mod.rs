@@ -16,7 +16,7 @@ pub mod step;
 use crate::authority::Now;
 use crate::observation::members::MembersAnswer;
 use crate::observation::queue::QueueView;
-use crate::record::{Dispatch, FullRecord, Record};
+use crate::record::{Dispatch, Record};
 use crate::sql::parse::Statement;
 use crate::strategy::decision::Evidence;
 use crate::strategy::dispatches::with_dispatch;
@@ -44,11 +44,11 @@ pub(crate) fn statement(record: &Record, dispatch: &Dispatch) -> Option<Statemen
 
 /// What the replicas' answers and the DDL queue prove about the record.
 pub(crate) fn evidence(
-    record: &FullRecord,
+    record: &Record,
     answer: &MembersAnswer,
     queues: BTreeMap<u64, QueueView>,
 ) -> Evidence {
-    let (states, drift) = replica::member_states(record, answer);
+    let (states, drift) = replica::observe(record, answer);
     Evidence { states, drift, queues, healthy: cleanup_health::healthy(record, answer) }
 }
 

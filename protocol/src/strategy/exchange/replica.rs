@@ -3,7 +3,7 @@
 use crate::observation::generation::{GenerationIdentity, TableFact};
 use crate::observation::inventory::{Inventory, MemberView};
 use crate::observation::members::MembersAnswer;
-use crate::record::{Extension, FullRecord, MemberTables, Record, Repair};
+use crate::record::{MemberTables, Record, Repair};
 use crate::types::identity::ServerUuid;
 use std::collections::BTreeMap;
 
@@ -159,25 +159,9 @@ fn mismatch(record: &Record, own: &MemberTables, tables: &BTreeMap<String, Table
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Drift(pub String);
 
-/// [`observe_extended`] for a record without an extension.
+/// States of all bound members and whether the inventory drifted, from answers that may be partial.
 pub fn observe(
     record: &Record,
-    answer: &MembersAnswer,
-) -> (BTreeMap<ServerUuid, MemberState>, Option<Drift>) {
-    observe_extended(record, &Extension::default(), answer)
-}
-
-/// States of all bound members and whether the inventory drifted, from answers that may be partial.
-pub fn observe_extended(
-    record: &Record,
-    extension: &Extension,
-    answer: &MembersAnswer,
-) -> (BTreeMap<ServerUuid, MemberState>, Option<Drift>) {
-    member_states(&FullRecord::of(record, extension), answer)
-}
-
-pub(crate) fn member_states(
-    record: &FullRecord,
     answer: &MembersAnswer,
 ) -> (BTreeMap<ServerUuid, MemberState>, Option<Drift>) {
     let bound = &record.payload.inventory;
@@ -204,7 +188,7 @@ pub(crate) fn member_states(
             drift = drift.or(Some(found));
         }
         if let Some(state) = states.get_mut(&member.server_uuid) {
-            let own = record.extension.tables_of(&record.payload, &member.server_uuid);
+            let own = record.tables_of(&member.server_uuid);
             *state = match &record.extension.repair {
                 Some(repair) => state_in_repair(record, repair, &own, &member.tables),
                 None => state_against(record, &own, &member.tables),

@@ -2,7 +2,7 @@
 
 use crate::authority::Now;
 use crate::observation::queue::QueueDoubt;
-use crate::record::{Destination, Dispatch, ErrorNote, Extension, FullRecord, Record, Repair};
+use crate::record::{Destination, Dispatch, ErrorNote, Record, Repair};
 use crate::strategy::decision::{Allowance, Decision, Evidence, Step};
 use crate::strategy::dispatches::{absorb, with_dispatch};
 use crate::strategy::exchange::classify::{Classification, QueueSummary, classify};
@@ -13,17 +13,6 @@ use crate::types::phase::{Actor, Edge, Phase, edge};
 
 /// Decides on a record after PREPARED (PREPARED itself is admission's, see [`crate::admission`]).
 pub fn step(record: &Record, evidence: &Evidence, allowance: Allowance, now: Now, random: &Random) -> Step {
-    decide(&FullRecord::of(record, &Extension::default()), evidence, allowance, now, random)
-}
-
-/// Like [`step`], for a record that may retain its old table, or was repaired.
-pub(crate) fn decide(
-    record: &FullRecord,
-    evidence: &Evidence,
-    allowance: Allowance,
-    now: Now,
-    random: &Random,
-) -> Step {
     let absorbed = absorb(record, evidence);
     let states: Vec<&MemberState> = evidence.states.values().collect();
     // the proof of a repair takes the place of the swap's queue result.

@@ -1,11 +1,11 @@
 use super::classify::{Classification, CleanupBlock};
 use super::cleanup_health::{healthy, unfit};
-use super::replica::{Found, MemberState, Mismatch, member_state, member_states};
-use super::step::decide;
+use super::replica::{Found, MemberState, Mismatch, member_state, observe};
+use super::step::step;
 use crate::admission::samples::*;
 use crate::observation::generation::TableFact;
 use crate::observation::queue::{QueueDoubt, QueueView};
-use crate::record::{Direction, FullRecord, Orderer, Repair, RepairAction, RepairStep};
+use crate::record::{Direction, Orderer, Record, Repair, RepairAction, RepairStep};
 use crate::strategy::decision::{Allowance, Decision, Evidence, Step};
 use crate::types::identity::{Action, Random};
 use crate::types::limits::{CLEANUP_EPOCHS_MAX, Deadlines};
@@ -13,13 +13,13 @@ use crate::types::phase::Phase;
 use std::collections::BTreeMap;
 
 /// A record with these statements, of which all but the last have succeeded.
-fn after(actions: &[Action], phase: Phase) -> FullRecord {
+fn after(actions: &[Action], phase: Phase) -> Record {
     let mut record = prepared(2);
     for action in actions {
         if record.epoch > 0 {
-            account(&mut record.base, 0);
+            account(&mut record, 0);
         }
-        dispatch(&mut record.base, phase, *action);
+        dispatch(&mut record, phase, *action);
     }
     record
 }
@@ -38,10 +38,10 @@ fn terminal(code: u32) -> QueueView {
     QueueView::Terminal { binding, receipt }
 }
 
-fn stepped(record: &FullRecord, evidence: &Evidence, visibility_over: bool) -> Step {
+fn stepped(record: &Record, evidence: &Evidence, visibility_over: bool) -> Step {
     let deadlines = Deadlines { statement_timeout_ms: 180_000 };
     let allowance = Allowance { visibility_over, retry_failed_drop: false, suspended: false, deadlines };
-    decide(record, evidence, allowance, now(9), &Random([9; 32]))
+    step(record, evidence, allowance, now(9), &Random([9; 32]))
 }
 
 fn tables(found: &[(&str, Option<u32>)]) -> BTreeMap<String, TableFact> {
@@ -53,7 +53,7 @@ fn tables(found: &[(&str, Option<u32>)]) -> BTreeMap<String, TableFact> {
 #[test]
 fn a_publication_that_retains_its_old_table_renames_it_only_while_the_new_one_is_healthy() {
     let mut record = after(&[Action::Publish], Phase::Committed);
-    account(&mut record.base, 0);
+    account(&mut record, 0);
     record.extension.retention.seconds = Some(60);
     let evidence = both(&MemberState::Committed);
     assert!(matches!(stepped(&record, &evidence, false).decision, Decision::Dispatch(_)));
@@ -70,7 +70,7 @@ fn the_receipt_of_a_failed_rename_is_stored_before_it_is_repeated() {
     let evidence = Evidence { queues: [(2, terminal(241))].into(), ..both(&MemberState::Committed) };
     let first = stepped(&record, &evidence, false);
     let Decision::Store(stored) = first.decision else { panic!("{first:?}") };
-    record.base = *stored;
+    record = *stored;
     assert!(matches!(stepped(&record, &evidence, false).decision, Decision::Dispatch(_)));
 }
 
@@ -79,11 +79,11 @@ fn the_receipt_of_a_failed_rename_is_stored_before_it_is_repeated() {
 fn a_drop_on_a_busy_host_is_retried_until_two_cleanup_epochs_are_left() {
     let mut record = after(&[Action::Publish, Action::Retire, Action::Drop], Phase::DropPending);
     let blocked = loop {
-        record.base.phase = Phase::DropPending;
-        account(&mut record.base, 202);
+        record.phase = Phase::DropPending;
+        account(&mut record, 202);
         let step = stepped(&record, &retired(), false);
         let Decision::Dispatch(next) = step.decision else { break step.class };
-        record.base = *next;
+        record = *next;
     };
     assert_eq!(blocked, Classification::CleanupBlocked(CleanupBlock::DropFailed));
     // The first epoch is the publication.
@@ -113,7 +113,7 @@ fn a_table_is_not_kept_under_a_name_whose_rename_has_no_receipt() {
         matches!(&step.decision, Decision::Dispatch(next) if next.last_dispatch().unwrap().from == RETIRED),
         "{step:?}"
     );
-    account(&mut record.base, 0);
+    account(&mut record, 0);
     let step = stepped(&record, &retired(), true);
     assert!(matches!(&step.decision, Decision::Store(next) if next.phase == Phase::Completed), "{step:?}");
 }
@@ -126,7 +126,7 @@ fn a_late_receipt_is_stored_without_advancing_a_statement_whose_entry_is_not_fou
     for (actions, phase) in [(&retire[..], Phase::RetireDispatching), (&drop[..], Phase::DropDispatching)] {
         let mut record = after(actions, phase);
         let late = actions.len() - 2;
-        record.base.payload.dispatches[late].receipt = None;
+        record.payload.dispatches[late].receipt = None;
         let queues =
             [(record.epoch - 1, terminal(0)), (record.epoch, QueueView::Unknown(QueueDoubt::NotFound))];
         let step = stepped(&record, &Evidence { queues: queues.into(), ..retired() }, false);
@@ -140,7 +140,7 @@ fn a_member_that_keeps_its_target_and_has_no_candidate_is_committed_until_the_cl
     for (phase, state) in
         [(Phase::InProgress, MemberState::Committed), (Phase::Committed, MemberState::Cleaned)]
     {
-        let mut record = after(&[Action::Publish], phase).base;
+        let mut record = after(&[Action::Publish], phase);
         record.payload.predecessor = Some(generation(NEW));
         assert_eq!(member_state(&record, &tables(&[(TARGET, Some(NEW)), (CANDIDATE, None)])), state);
     }
@@ -168,11 +168,11 @@ fn a_member_has_one_name_of_a_repair_and_during_cleanup_the_last() {
         steps: vec![fence],
         proved_ms: None,
     };
-    let state = |record: &FullRecord, found: &[(&str, Option<u32>)]| {
+    let state = |record: &Record, found: &[(&str, Option<u32>)]| {
         let (mut record, mut answer) = (record.clone(), admissible(2));
         record.extension.repair = Some(Box::new(repair.clone()));
         answer.members[0].tables = tables(found);
-        member_states(&record, &answer).0[&server(1)].clone()
+        observe(&record, &answer).0[&server(1)].clone()
     };
     let unknown = |name: &str, found| MemberState::Unknown(Mismatch { name: name.into(), found });
     let swapping = after(&[Action::Publish], Phase::InProgress);

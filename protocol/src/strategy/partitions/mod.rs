@@ -25,11 +25,11 @@ use crate::observation::inventory::Member;
 use crate::observation::members::MembersAnswer;
 use crate::observation::partitions::{PartitionAnswer, PartitionAsk, Replica};
 use crate::observation::unread::read_failures;
-use crate::record::{FullRecord, Group, Partial, PartialStep, VerdictNote};
+use crate::record::{Group, Partial, PartialStep, Record, VerdictNote};
 use crate::sql::local::Local;
 use crate::sql::parse::TableName;
 use crate::strategy::exchange::classify::{Cause, Classification};
-use crate::strategy::exchange::replica::{MemberState, member_states};
+use crate::strategy::exchange::replica::{MemberState, observe};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -107,7 +107,7 @@ impl From<Finding> for Stop {
 /// A dispatched record, and the moment at which it is looked at.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Replacement<'a> {
-    record: &'a FullRecord,
+    record: &'a Record,
     partial: &'a Partial,
     now: Now,
     random: &'a Random,
@@ -119,7 +119,7 @@ type Groups<'a> = [(&'a Group, Vec<Replica<'a>>)];
 
 impl<'a> Replacement<'a> {
     /// None unless the record replaces partitions and has not committed.
-    pub(crate) fn of(record: &'a FullRecord, now: Now, random: &'a Random) -> Option<Self> {
+    pub(crate) fn of(record: &'a Record, now: Now, random: &'a Random) -> Option<Self> {
         let partial = record.extension.partial.as_deref().filter(|_| record.phase.is_dispatched())?;
         Some(Self { record, partial, now, random, revert: None })
     }
@@ -166,7 +166,7 @@ impl<'a> Replacement<'a> {
                 }
             }
         }
-        let (states, drift) = member_states(self.record, &renamed);
+        let (states, drift) = observe(self.record, &renamed);
         let unknown = |cause: Cause, message: String| Stop {
             class: Classification::OutcomeUnknown(cause),
             finding: Rule::T4.blocks(ErrorCode::OutcomeUnknown, format!("{}: {message}", cause.as_str())),
@@ -286,7 +286,7 @@ impl<'a> Replacement<'a> {
 
     fn groups<'b>(&'b self, answer: &'b PartitionAnswer) -> Result<Vec<(&'b Group, Vec<Replica<'b>>)>, Stop> {
         let payload = &self.record.payload;
-        let replicas = answer.by_group(&payload.inventory, &self.record.extension.groups(payload))?;
+        let replicas = answer.by_group(&payload.inventory, &self.record.groups())?;
         let shards = replicas.iter().map(|group| group.first().map(|(member, _)| member.shard));
         if !shards.eq(self.partial.groups.iter().map(|group| Some(group.shard))) {
             let finding =

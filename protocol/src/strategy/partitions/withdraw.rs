@@ -3,7 +3,7 @@
 use super::{Groups, Replacement, Stop, Write, identity};
 use crate::observation::inventory::Member;
 use crate::observation::members::MembersAnswer;
-use crate::record::{FullRecord, Partial, PartialStep, Twin};
+use crate::record::{Partial, PartialStep, Record, Twin};
 use crate::sql::local::Local;
 use crate::strategy::exchange::classify::Classification;
 use crate::types::code::ErrorCode;
@@ -78,7 +78,7 @@ impl Replacement<'_> {
 }
 
 /// Why the operation has ended, if it was withdrawn. A verdict leaves the groups in the record.
-pub(crate) fn withdrawn(record: &FullRecord) -> Option<Finding> {
+pub(crate) fn withdrawn(record: &Record) -> Option<Finding> {
     const REMEDY: &str = "The target is free. Remove the cause, which system.query_log names for an error. Then publish again under a new candidate name, or repeat the rollback.";
     let partial = record.extension.partial.as_deref().filter(|it| it.groups.is_empty() && !it.reverts)?;
     let names = &record.payload.names;

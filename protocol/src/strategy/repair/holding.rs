@@ -5,7 +5,7 @@ use crate::admission::new_table::Place;
 use crate::observation::generation::{NotAGeneration, TableFact};
 use crate::observation::inventory::Member;
 use crate::observation::members::MembersAnswer;
-use crate::record::{FullRecord, Record, Repair};
+use crate::record::{Record, Repair};
 use crate::sql::local::GUARD_ENGINE;
 use crate::strategy::decision::Evidence;
 use crate::strategy::exchange::replica::{Found, MemberState};
@@ -31,7 +31,7 @@ pub(crate) struct Holding {
 /// # Errors
 /// What stands against a repair, worst first. Only a member that does not answer is a reason to wait.
 pub(crate) fn holdings(
-    record: &FullRecord,
+    record: &Record,
     evidence: &Evidence,
     answer: &MembersAnswer,
 ) -> Result<Vec<Holding>, Finding> {

@@ -13,7 +13,7 @@ pub(crate) use turn::{Batch, Turn, next, rehearse};
 use super::decision::Evidence;
 use super::dispatches::absorb;
 use crate::authority::Now;
-use crate::record::{Direction, FullRecord, Orderer, Record, Repair, SCHEMA_VERSION};
+use crate::record::{Direction, Orderer, Record, Repair, SCHEMA_VERSION};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -32,7 +32,7 @@ pub(crate) fn applies(record: &Record) -> bool {
 }
 
 /// Whether the record has its set's decision to revert (S-4).
-pub(crate) fn is_ordered_by_set(record: &FullRecord) -> bool {
+pub(crate) fn is_ordered_by_set(record: &Record) -> bool {
     record.extension.repair.as_ref().is_some_and(|repair| repair.ordered_by == Orderer::Set)
 }
 
@@ -41,12 +41,12 @@ pub(crate) fn is_ordered_by_set(record: &FullRecord) -> bool {
 /// # Errors
 /// Why the operation cannot be repaired, whatever its tables are.
 pub(crate) fn order(
-    record: &FullRecord,
+    record: &Record,
     direction: Direction,
     ordered_by: Orderer,
     seed: Digest,
     now: Now,
-) -> Result<FullRecord, Finding> {
+) -> Result<Record, Finding> {
     if !applies(record) {
         return Err(refuse(Rule::Q1, why_not(record)));
     }
@@ -85,8 +85,8 @@ pub(crate) fn order(
 }
 
 /// What a repair's next write starts from. It keeps what the DDL queue shows, so that no name is fenced needlessly (D-6).
-pub(crate) fn successor(record: &FullRecord, evidence: &Evidence, now: Now) -> FullRecord {
-    let mut next = record.changed_to(absorb(record, evidence));
+pub(crate) fn successor(record: &Record, evidence: &Evidence, now: Now) -> Record {
+    let mut next = absorb(record, evidence);
     next.payload.updated_ms = now.wall_ms;
     next
 }

@@ -3,7 +3,7 @@
 use super::{Holding, refuse};
 use crate::observation::inventory::Member;
 use crate::record::repair::used_guard;
-use crate::record::{Direction, FullRecord, Record, Repair, RepairAction, RepairStep};
+use crate::record::{Direction, Record, Repair, RepairAction, RepairStep};
 use crate::sql::local::Local;
 use crate::sql::parse::TableName;
 use crate::types::finding::Finding;
@@ -50,7 +50,7 @@ struct Scene<'a> {
 }
 
 /// `held` must have been read after `repair` was stored.
-pub(crate) fn next(record: &FullRecord, repair: &Repair, held: &[Holding], now_ms: u64) -> Turn {
+pub(crate) fn next(record: &Record, repair: &Repair, held: &[Holding], now_ms: u64) -> Turn {
     let scene = Scene { record, repair, held, replicated: record.extension.database.is_some(), now_ms };
     if let Some(finding) = scene.mixed() {
         return Turn::Mixed(finding);
@@ -66,7 +66,7 @@ pub(crate) fn next(record: &FullRecord, repair: &Repair, held: &[Holding], now_m
 /// # Errors
 /// Why it would not get to its end.
 pub(crate) fn rehearse(
-    record: &FullRecord,
+    record: &Record,
     mut repair: Repair,
     mut held: Vec<Holding>,
 ) -> Result<(Vec<(Member, Local)>, Repair), Finding> {

@@ -15,11 +15,12 @@ use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::publisher::{Ports, Request, reconcile};
 use publication_protocol::driver::upkeep::{self, Upkeep};
+use publication_protocol::driver::verdict::Waits;
 use publication_protocol::driver::verdict::{self, Outcome};
 use publication_protocol::driver::{End, Memory, ObjectState, Report, Tracker};
 use publication_protocol::observation::members::{MembersAnswer, MembersAsk};
-use publication_protocol::receipt::{Scene, of_extended, verify_extended};
-use publication_protocol::record::{Extension, Placement, Record, Retention, VersionedRow};
+use publication_protocol::receipt::{Scene, of, verify};
+use publication_protocol::record::{Placement, Record, Retention, VersionedRow};
 use publication_protocol::types::identity::Names;
 use publication_protocol::verdict::{Decision, Verdict};
 
@@ -73,8 +74,8 @@ impl FakeCatalog for Counted {
 
 catalog_port!(Counted);
 
-pub fn stored(world: &World) -> (Record, Extension) {
-    Record::decode_extended(&world.lock().slot.last().expect("a record").row).expect("decodable")
+pub fn stored(world: &World) -> Record {
+    Record::decode(&world.lock().slot.last().expect("a record").row).expect("decodable")
 }
 
 pub fn put(world: &World, name: &str, generation: u64, on: &[u32]) {
@@ -89,11 +90,11 @@ pub fn place(world: &World, holders: &[u32], surplus: &[u32]) {
     let live = world.at(TARGET).into_iter().flatten().next().expect("a target");
     put(world, TARGET, live, &[holders, surplus].concat());
     let members = |numbers: &[u32]| numbers.iter().copied().map(build::member).collect();
-    let (record, mut extension) = stored(world);
-    extension.placement = Some(Box::new(Placement::new(members(holders), members(surplus), true)));
+    let mut record = stored(world);
+    record.extension.placement = Some(Box::new(Placement::new(members(holders), members(surplus), true)));
     let mut inner = world.lock();
     let version = inner.slot.len() as u64;
-    inner.slot.push(VersionedRow { row: record.encode_extended(&extension), version });
+    inner.slot.push(VersionedRow { row: record.encode(), version });
 }
 
 /// Three members. `NEW` was published everywhere and is now on the holders, which have the next candidate.
@@ -122,13 +123,17 @@ pub fn pass_under(world: &World, intent: &Intent, terms: Terms, tracker: &mut Tr
     let intent = Intent { witnessed: world.lock().witnesses.get(&worker.uid).copied(), ..intent.clone() };
     let (catalog, ddl) = (&Counted(worker.clone()), &Repairer::new(world, false).servers);
     let ports = Ports { control: &worker, catalog, ddl, owners: &worker, environment: &worker };
-    let request = Request { object: &ObjectState::default(), intent, terms, inputs_digest: String::new() };
+    let request = Request {
+        object: &ObjectState::default(),
+        intent: Intent { terms, ..intent },
+        inputs_digest: String::new(),
+    };
     let conclusion = block_on(reconcile(request, tracker, &ports, || None, |_| {}));
     let now_ms = world.lock().now.wall_ms;
     if let Some(scene) = Scene::of_report(&conclusion.report, "p/c".into(), "0", now_ms)
         && conclusion.report.end != End::Waiting
     {
-        assert_eq!(verify_extended(&of_extended(scene, &conclusion.extension, None)), []);
+        assert_eq!(verify(&of(scene, None)), []);
     }
     conclusion.report
 }
@@ -165,11 +170,11 @@ pub fn decide(world: &World, decision: Decision, quoted: Option<&Report>) -> Out
         environment: &worker,
     };
     let (name, mut memory) = (slot_name(), Memory::default());
-    let looked = block_on(verdict::look_extended(&name, build::DEADLINES, &mut memory, &ports));
-    let (afresh, _) = looked.expect("everybody answers").expect("a record");
+    let looked = block_on(verdict::inspect(&name, build::DEADLINES, &mut memory, &ports));
+    let afresh = looked.expect("everybody answers").expect("a record");
     let evidence = quoted.map_or_else(|| afresh.digest(), |report| report.evidence.expect("evidence"));
     let verdict = Verdict { uid: "v".into(), operation: afresh.slot.record.operation, decision, evidence };
-    block_on(verdict::pass_extended(&name, &verdict, build::DEADLINES, &mut memory, &ports)).0
+    block_on(verdict::pass(&name, &verdict, build::DEADLINES, &mut memory, &Waits::default(), &ports))
 }
 
 pub fn keep_up(world: &World) -> Report {

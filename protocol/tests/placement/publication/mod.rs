@@ -16,7 +16,7 @@ use publication_protocol::driver::ports::{Catalog, ControlTable};
 use publication_protocol::driver::verdict::Outcome;
 use publication_protocol::driver::{End, Tracker, admission_ask, review};
 use publication_protocol::observation::generation::TableFact;
-use publication_protocol::receipt::{ExtendedDocument, Scene, of_extended};
+use publication_protocol::receipt::{Document, Scene, of};
 use publication_protocol::record::Retention;
 use publication_protocol::strategy::exchange::classify::Classification;
 use publication_protocol::types::code::ErrorCode;
@@ -28,12 +28,12 @@ const DAY_MS: u64 = 86_400_000;
 const THIRD: &str = "h3:9000 (replica 3)";
 
 /// Of a table with a holder, a surplus copy and another member.
-pub fn receipt() -> ExtendedDocument {
+pub fn receipt() -> Document {
     let world = placed(&[1, 3], &Retention::default());
     place(&world, &[1], &[3]);
     let report = publish(&world);
     let scene = Scene::of_report(&report, "platform/analytics".into(), "0.1.0", world.lock().now.wall_ms);
-    of_extended(scene.expect("a record"), &stored(&world).1, None)
+    of(scene.expect("a record"), None)
 }
 
 // proves: V-4
@@ -44,9 +44,9 @@ fn a_placed_table_is_replaced_on_its_holders_whichever_answer_is_lost() {
         let world = placed(holders, &Retention::default());
         let before = world.lock().calls;
         assert_eq!((publish(&world).end, tables(&world)), (End::Succeeded, wanted.clone()));
-        let (record, extension) = stored(&world);
+        let record = stored(&world);
         assert_eq!(record.payload.inventory.members.len(), holders.len());
-        assert_eq!(extension.whole(&record.payload.inventory), build::inventory(3));
+        assert_eq!(record.cluster(), build::inventory(3));
 
         let calls = world.lock().calls;
         for call in before..calls {
@@ -231,8 +231,8 @@ fn a_placed_table_is_rolled_back() {
 fn only_a_holder_can_miss_the_table() {
     let world = placed(&[1, 2], &Retention::default());
     publish(&world);
-    let (record, extension) = stored(&world);
-    let published = Published::of(&record, &extension).expect("published");
+    let record = stored(&world);
+    let published = Published::of(&record).expect("published");
     let differences = |found: &[(u32, Option<u64>)]| {
         let fact = |(n, table): &(u32, Option<u64>)| {
             (build::server(*n), table.map_or(TableFact::Absent, |table| build::fact(table, *n)))

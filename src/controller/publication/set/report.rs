@@ -42,10 +42,7 @@ pub(super) async fn write(
         for ((table, concluded), row) in tables().zip(&new.tables) {
             let ends = new.outcome.is_some() && new.outcome != set.whole.status.outcome;
             if ends || (row.status.outcome.is_some() && row.status != table.status) {
-                ctx.shared
-                    .receipts
-                    .keep_of_report(&table.object, &concluded.report, &concluded.extension)
-                    .await;
+                ctx.shared.receipts.keep_of_report(&table.object, &concluded.report).await;
             }
         }
         written = apply_status_over(&ctx.shared.client, set.object.as_ref(), &new, &set.version).await;

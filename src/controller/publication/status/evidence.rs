@@ -13,7 +13,7 @@ use publication_protocol::driver::recreated::Listed;
 use publication_protocol::observation::generation::GenerationIdentity;
 use publication_protocol::observation::inventory::Member;
 use publication_protocol::observation::queue::{HostResult, QueueView};
-use publication_protocol::record::{Direction, Dispatch, Extension, Record, Slot};
+use publication_protocol::record::{Direction, Dispatch, Record, Slot};
 use publication_protocol::strategy::exchange::classify::QueueSummary;
 use publication_protocol::strategy::exchange::replica::MemberState;
 use publication_protocol::types::identity::{Action, ServerUuid};
@@ -21,19 +21,14 @@ use publication_protocol::types::phase::Phase;
 use std::collections::BTreeMap;
 
 /// What the slot says.
-pub(crate) fn of_slot(
-    new: &mut ClusterPublicationStatus,
-    slot: &Slot,
-    extension: &Extension,
-    report: &Report,
-) {
+pub(crate) fn of_slot(new: &mut ClusterPublicationStatus, slot: &Slot, report: &Report) {
     let record = &slot.record;
     let payload = &record.payload;
     new.phase = Some(phase_name(record.phase));
     new.classification = report.class.map(|c| c.as_str().to_owned());
     new.authority_version = i64::try_from(slot.version).ok();
     new.dispatch_epoch = i64::try_from(record.epoch).ok();
-    new.inventory_digest = Some(extension.whole(&payload.inventory).digest().to_string());
+    new.inventory_digest = Some(record.cluster().digest().to_string());
     new.predecessor = payload.predecessor.as_ref().map(generation);
     new.desired = Some(generation(&payload.desired));
     let publication = payload.dispatches.first();
@@ -43,12 +38,12 @@ pub(crate) fn of_slot(
     if let Some(evidence) = &report.evidence {
         new.evidence_digest = Some(evidence.to_string());
     }
-    new.repair = crate::cluster_access::repair::repair_status(extension);
+    new.repair = crate::cluster_access::repair::repair_status(&record.extension);
     // T-5: a twin is retained however the publication has ended.
     if record.phase == Phase::Completed || (record.phase == Phase::Abandoned && record.is_partial()) {
-        new.retained = crate::cluster_access::retention::retained(record, extension);
+        new.retained = crate::cluster_access::retention::retained(record);
     }
-    let states = states(record, extension, report);
+    let states = states(record, report);
     if !states.is_empty() {
         new.replicas = replicas(record, report, &states);
         let published = states.values().filter(|s| s.is_published()).count();
@@ -58,22 +53,22 @@ pub(crate) fn of_slot(
 
 /// H-2: what `history` and `rollback` need of an object that was created again. Only the last publication gets a phase, which
 /// tells them that it has published the live table.
-pub(crate) fn of_history(new: &mut ClusterPublicationStatus, listed: &Listed, extension: &Extension) {
+pub(crate) fn of_history(new: &mut ClusterPublicationStatus, listed: &Listed) {
     new.phase = listed.is_last.then(|| phase_name(Phase::Completed));
     new.authority_version = i64::try_from(listed.entry.final_version).ok();
     (new.predecessor, new.desired) = (None, listed.table.as_ref().map(generation));
-    new.retained = crate::cluster_access::retention::retained(&listed.record, extension);
+    new.retained = crate::cluster_access::retention::retained(&listed.record);
 }
 
 /// What a look found. Without one, what COMPLETED proves of every member (G-5): the pass that wrote it may have ended before
 /// it could tell. A verdict may have ended it otherwise (J-2).
-fn states(record: &Record, extension: &Extension, report: &Report) -> BTreeMap<ServerUuid, MemberState> {
+fn states(record: &Record, report: &Report) -> BTreeMap<ServerUuid, MemberState> {
     let payload = &record.payload;
     let by_verdict = payload.verdicts.iter().any(|verdict| Direction::parse(&verdict.decision).is_none());
     if !report.states.is_empty() || record.phase != Phase::Completed || by_verdict {
         return report.states.clone();
     }
-    let proved = match record.kept_as(extension) {
+    let proved = match record.kept_as() {
         Some(name) => MemberState::Retired(name.to_owned()),
         None => MemberState::proved(payload.predecessor.is_some()),
     };

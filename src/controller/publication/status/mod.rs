@@ -112,7 +112,7 @@ fn projected(
         ..old.clone()
     };
     match &report.slot {
-        Some(slot) => evidence::of_slot(&mut new, slot, facts.extension, report),
+        Some(slot) => evidence::of_slot(&mut new, slot, report),
         // The witness outlives a slot that another operation took (F-2).
         None => {
             new.classification =
@@ -120,7 +120,7 @@ fn projected(
         }
     }
     if let Some(listed) = facts.listed.filter(|_| !old.holds_slot()) {
-        evidence::of_history(&mut new, listed, facts.extension);
+        evidence::of_history(&mut new, listed);
     }
     if new.dispatch_time.is_none() {
         // before a dispatch, only a rollback that waits for a verdict has evidence.

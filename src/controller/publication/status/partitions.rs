@@ -25,13 +25,14 @@ pub(crate) fn fit_lists(status: &mut ClusterPublicationStatus, has_room: bool) {
 }
 
 /// How far the replacement is, or else the step that the publication is waiting in.
-pub(super) fn progress(report: &Report, extension: &Extension) -> String {
-    let counted = report.slot.as_ref().and_then(|slot| counted(&slot.record, extension));
+pub(super) fn progress(report: &Report) -> String {
+    let counted = report.slot.as_ref().and_then(|slot| counted(&slot.record));
     counted.unwrap_or_else(|| super::progress::step(report).to_owned())
 }
 
-fn counted(record: &Record, extension: &Extension) -> Option<String> {
-    let partial = extension.partial.as_ref().filter(|it| record.phase.is_dispatched() && !it.reverts)?;
+fn counted(record: &Record) -> Option<String> {
+    let partial =
+        record.extension.partial.as_ref().filter(|it| record.phase.is_dispatched() && !it.reverts)?;
     let (done, all) = (partial.replaced(), partial.partitions.len());
     let keeps = partial.retain_seconds.is_some() && partial.verified_twin().is_none();
     let doing = if keeps { "keeping the old partitions; " } else { "" };
@@ -47,9 +48,10 @@ pub(super) fn dispatched(extension: &Extension) -> Option<String> {
 }
 
 /// The `CleanedUp` condition of a publication that the operator has completed.
-pub(super) fn cleaned_up(record: &Record, extension: &Extension) -> Option<(Word, String)> {
+pub(super) fn cleaned_up(record: &Record) -> Option<(Word, String)> {
     let by_verdict = record.payload.verdicts.iter().any(|verdict| verdict.decision == "Committed");
-    let partial = extension.partial.as_ref().filter(|_| record.phase == Phase::Completed && !by_verdict)?;
+    let partial =
+        record.extension.partial.as_ref().filter(|_| record.phase == Phase::Completed && !by_verdict)?;
     Some(match partial.verified_twin() {
         Some(twin) if partial.retain_seconds == Some(0) => (
             Word::Completed,

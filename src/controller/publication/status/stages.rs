@@ -129,7 +129,7 @@ fn said(facts: &Facts<'_>, room: Room) -> Said {
                 .to_owned(),
         ),
         Some(Held::Behind(older)) => (Word::Waiting, format!("{older} is ahead in line for this target")),
-        None => (Word::Progressing, super::partitions::progress(report, facts.extension)),
+        None => (Word::Progressing, super::partitions::progress(report)),
     };
     Said { gate: report.held.as_ref().map(|_| Gate::Slot), reason: reason.into(), text }
 }
@@ -278,13 +278,13 @@ fn holding(c: &mut Conditions<'_>, record: &Record, facts: &Facts<'_>, room: Roo
 }
 
 fn cleaned_up(c: &mut Conditions<'_>, record: &Record, facts: &Facts<'_>) {
-    if let Some((reason, text)) = super::partitions::cleaned_up(record, facts.extension) {
+    if let Some((reason, text)) = super::partitions::cleaned_up(record) {
         return c.set(ConditionType::CleanedUp, true, reason, &text);
     }
     if has_lost_old_table(facts) {
         return c.set(ConditionType::CleanedUp, true, Word::Completed, NO_ROLLBACK);
     }
-    if let Some(name) = record.kept_as(facts.extension) {
+    if let Some(name) = record.kept_as() {
         return c.set(
             ConditionType::CleanedUp,
             true,

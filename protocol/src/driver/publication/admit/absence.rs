@@ -11,7 +11,7 @@ use crate::authority::read::AuthorityRead;
 use crate::driver::examination::{Answer, Facts};
 use crate::driver::intent::check_size;
 use crate::driver::publication::{Pass, Tick};
-use crate::record::{Absent, FullRecord, FullSlot};
+use crate::record::{Absent, Record, Slot};
 use crate::strategy::exchange::replica::MemberState;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -45,10 +45,10 @@ impl Excused {
     pub(super) fn record(
         &self,
         pass: &Pass,
-        over: &FullSlot,
+        over: &Slot,
         admitted: Admitted,
         tick: &Tick,
-    ) -> Result<FullRecord, Finding> {
+    ) -> Result<Record, Finding> {
         let Some(admitted) = self.absence.bind(admitted, &over.record) else {
             let message = "the replicas that respond have changed; retrying";
             return Err(Rule::B2.waits(ErrorCode::EndpointUnavailable, message));
@@ -64,7 +64,7 @@ impl Excused {
 /// `missing` says who did not answer this read of the record. It stands unless a verdict excuses exactly those replicas.
 pub(crate) fn unexcused(
     pass: &mut Pass,
-    slot: Option<&FullSlot>,
+    slot: Option<&Slot>,
     read: &AuthorityRead,
     missing: Option<Finding>,
 ) -> Option<Finding> {
@@ -79,7 +79,7 @@ pub(crate) fn unexcused(
         }
     };
     let digest = evidence(pass.intent.operation, &absence.members);
-    let Some(excuse) = pass.terms.excuses.iter().find(|excuse| excuse.evidence == digest) else {
+    let Some(excuse) = pass.intent.terms.excuses.iter().find(|excuse| excuse.evidence == digest) else {
         pass.report.evidence = Some(digest);
         return Some(Rule::X4.waits(missing.code, missing.message).remedied(remedies::ALLOW_UNREACHABLE));
     };
@@ -90,25 +90,25 @@ pub(crate) fn unexcused(
 }
 
 /// None unless this is a rollback that has sent nothing, and that only silent replicas keep from starting.
-fn absence(pass: &Pass, record: &FullRecord, read: &AuthorityRead) -> Option<Result<Absence, &'static str>> {
+fn absence(pass: &Pass, record: &Record, read: &AuthorityRead) -> Option<Result<Absence, &'static str>> {
     let is_own = record.operation == pass.intent.operation;
     let may_start = record.phase.is_final() || (is_own && record.phase == Phase::Prepared);
     if !may_start || pass.set.is_member() || !read.failures.iter().all(|(_, failure)| failure.is_silence()) {
         return None;
     }
     let generations = record.generations();
-    let kept = retention::restored(&pass.intent.names, &pass.terms.retention, &generations).ok()??;
-    Some(Absence::of(record, kept, &pass.terms, read))
+    let kept = retention::restored(&pass.intent.names, &pass.intent.terms.retention, &generations).ok()??;
+    Some(Absence::of(record, kept, &pass.intent.terms, read))
 }
 
 /// Whether the record was prepared without other replicas than those that are excused now.
-pub(crate) fn has_changed(admission: &Admission, record: &FullRecord) -> bool {
+pub(crate) fn has_changed(admission: &Admission, record: &Record) -> bool {
     let excused = admission.excused.as_deref().map(|excused| &excused.absence.members);
     excused != record.extension.absent.as_deref().map(|absent| &absent.members)
 }
 
 /// Every replica has the restored table, except absent ones. Somebody must bring those back.
-pub(crate) fn awaited(record: &FullRecord, states: &BTreeMap<ServerUuid, MemberState>) -> Option<Finding> {
+pub(crate) fn awaited(record: &Record, states: &BTreeMap<ServerUuid, MemberState>) -> Option<Finding> {
     let absent = &record.extension.absent.as_ref().filter(|_| record.phase == Phase::InProgress)?.members;
     let inventory = &record.payload.inventory;
     let mut silent = Vec::new();

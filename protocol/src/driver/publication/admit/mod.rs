@@ -16,7 +16,7 @@ use crate::driver::examination::{Answer, Examination, Examined, Facts, Purpose, 
 use crate::driver::ports::Beside;
 use crate::driver::publication::in_set::guest;
 use crate::driver::publication::observe::torn_reads::Confirming;
-use crate::record::FullSlot;
+use crate::record::Slot;
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
@@ -52,7 +52,7 @@ pub(crate) struct Admission {
 /// Makes the reads of admission, while the record is free.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Admitting {
-    slot: Option<FullSlot>,
+    slot: Option<Slot>,
     facts: Box<Facts>,
 }
 
@@ -101,7 +101,8 @@ impl Admitting {
             (Topic::Rebuild, _) if findings.iter().all(|it| it.severity == Severity::Wait) => {
                 pass.memory.trouble_since = None;
                 // The end of the copy starts a pass, and nothing that admission could find before it would shorten the copy.
-                let least = if pass.terms.is_copying() { STALLED_REOBSERVE_MS } else { REBUILD_POLL_MS_MIN };
+                let least =
+                    if pass.intent.terms.is_copying() { STALLED_REOBSERVE_MS } else { REBUILD_POLL_MS_MIN };
                 let pause = pass.memory.backoff(BACKOFF_DOUBLINGS_MAX, &tick.random).max(least);
                 Then::end(End::Waiting, findings, Requeue::AfterMs(pause))
             }
@@ -110,14 +111,9 @@ impl Admitting {
     }
 }
 
-pub(super) fn examination<'a>(
-    pass: &'a Pass,
-    slot: Option<&'a FullSlot>,
-    facts: &'a Facts,
-) -> Examination<'a> {
+pub(super) fn examination<'a>(pass: &'a Pass, slot: Option<&'a Slot>, facts: &'a Facts) -> Examination<'a> {
     Examination {
         intent: &pass.intent,
-        terms: &pass.terms,
         slot,
         // X-4 has compared them with the whole cluster.
         control_tables: pass.admission.excused.is_none().then_some(&pass.facades),
@@ -130,7 +126,8 @@ pub(super) fn examination<'a>(
 
 /// Most publications pass, so what the later steps need is read at once. The last check then reads the tables in order (D-1).
 fn beside_the_tables(pass: &Pass, purpose: Purpose) -> Beside {
-    let Pass { intent, terms, retries, .. } = pass;
+    let Pass { intent, retries, .. } = pass;
+    let terms = &intent.terms;
     // A rebuild deals with the writers itself (Y-6).
     let is_rebuild = terms.rebuild.is_some();
     let is_plain = terms.retention.restores.is_none() && !terms.partitions.apply();

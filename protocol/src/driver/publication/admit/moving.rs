@@ -12,7 +12,7 @@ use crate::driver::publication::observe::torn_reads::Confirming;
 use crate::driver::publication::{After, Pass, PortAnswer, PortCall, Report, Stage, Then, Tick};
 use crate::observation::database::{DatabaseAnswer, DatabaseAsk, LogEntries, is_replicated};
 use crate::observation::members::MembersAnswer;
-use crate::record::{Destination, FullSlot, Retained};
+use crate::record::{Destination, Retained, Slot};
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::limits::RETAINED_MAX;
@@ -27,7 +27,7 @@ pub(crate) struct Moving {
 }
 
 impl Moving {
-    pub(super) fn begin(pass: &Pass, over: &FullSlot, generation: Retained, to: Destination) -> Then {
+    pub(super) fn begin(pass: &Pass, over: &Slot, generation: Retained, to: Destination) -> Then {
         let planned = PlannedMove { over: over.clone(), generation, to, leftover: false };
         let ask = pass.ask_with_health(planned.names());
         Stage::Moving(Box::new(Self { planned, members: None })).asks(PortCall::members(ask))
@@ -104,11 +104,11 @@ impl Moving {
 /// A rollback first finishes its own move, or takes that move back if it gives up.
 pub(super) fn unfinished(
     pass: &Pass,
-    slot: Option<&FullSlot>,
+    slot: Option<&Slot>,
     missing: Option<&Finding>,
     tick: &Tick,
 ) -> Option<Then> {
-    let (slot, restores) = slot.zip(pass.terms.retention.restores)?;
+    let (slot, restores) = slot.zip(pass.intent.terms.retention.restores)?;
     if !slot.record.phase.is_final() {
         let moved = slot.record.extension.retention.moves.as_ref()?;
         let own = moved.generation == restores && moved.to != Destination::Dropped;
@@ -123,9 +123,10 @@ pub(super) fn unfinished(
 }
 
 /// The retained table that has this rollback's candidate name, if a move could take it now.
-pub(crate) fn staged(pass: &Pass, slot: &FullSlot) -> Option<Retained> {
+pub(crate) fn staged(pass: &Pass, slot: &Slot) -> Option<Retained> {
     let generations = slot.record.generations();
-    let wanted = retention::restored(&pass.intent.names, &pass.terms.retention, &generations).ok()??;
+    let wanted =
+        retention::restored(&pass.intent.names, &pass.intent.terms.retention, &generations).ok()??;
     (wanted.name == pass.intent.names.candidate).then(|| wanted.clone())
 }
 
@@ -138,7 +139,7 @@ pub(super) fn look_under(pass: &mut Pass, present: &str) {
 }
 
 /// The move that follows the first admission of a rollback.
-pub(super) fn to_candidate_name(pass: &mut Pass, slot: Option<&FullSlot>) -> Option<Then> {
+pub(super) fn to_candidate_name(pass: &mut Pass, slot: Option<&Slot>) -> Option<Then> {
     let candidate = pass.admission.final_name.take()?;
     let name = std::mem::replace(&mut pass.intent.names.candidate, candidate.clone());
     let generation = slot.iter().flat_map(|slot| slot.record.generations()).find(|kept| kept.name == name);

@@ -3,7 +3,7 @@
 use super::{ownership, placement, upkeep};
 use crate::driver::publication::{Pass, PortCall, Stage, Then, Tick};
 use crate::placement::Goal;
-use crate::record::{FullRecord, FullSlot, Orderer};
+use crate::record::{Orderer, Record, Slot};
 use crate::types::identity::FenceToken;
 use crate::types::limits::SET_STANDSTILL_MS;
 
@@ -21,13 +21,13 @@ pub(crate) struct Watched {
 /// Asks Kubernetes for the owner of this record.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct AskingOwner {
-    slot: FullSlot,
+    slot: Slot,
 }
 
 impl AskingOwner {
     /// Nobody can look up an object of another Kubernetes cluster, so it counts as gone when its record has stood still. If it
     /// does exist, the two operators meet at the record's version, like two of one cluster.
-    pub(super) fn begin(pass: &mut Pass, slot: FullSlot, tick: &Tick) -> Then {
+    pub(super) fn begin(pass: &mut Pass, slot: Slot, tick: &Tick) -> Then {
         if pass.is_foreign(&slot) {
             let is_gone = needs_no_object(&slot.record) || is_left(&mut pass.retries.foreign, &slot, tick);
             return Self { slot }.resume(pass, Some(is_gone), tick);
@@ -52,11 +52,11 @@ impl AskingOwner {
 
 /// a repair that a person has ordered goes on although its object may still exist; two passes may work on it. An
 /// automatic one does not, because only the object knows whether its approval and its access still hold.
-fn needs_no_object(record: &FullRecord) -> bool {
+fn needs_no_object(record: &Record) -> bool {
     record.extension.repair.as_ref().is_some_and(|repair| repair.ordered_by != Orderer::Operator)
 }
 
-fn is_left(watched: &mut Option<Watched>, slot: &FullSlot, tick: &Tick) -> bool {
+fn is_left(watched: &mut Option<Watched>, slot: &Slot, tick: &Tick) -> bool {
     let (fence, version, now_ms) = (slot.record.fence, slot.version, tick.now.boot_ms);
     watched.take_if(|it| it.fence != fence || (it.version != version && !it.is_left));
     let it = watched.get_or_insert(Watched { fence, version, since_ms: now_ms, is_left: false });

@@ -12,8 +12,8 @@ use crate::driver::publication::repair::why_abandoned;
 use crate::driver::publication::{End, Pass, PortCall, Requeue, Stage, Then, Tick};
 use crate::driver::recreated::{Listed, earlier_operation};
 use crate::observation::members::MembersAnswer;
-use crate::record::{Ending, FullSlot};
-use crate::strategy::exchange::replica::member_states;
+use crate::record::{Ending, Slot};
+use crate::strategy::exchange::replica::observe;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::FenceToken;
@@ -28,8 +28,7 @@ pub(crate) fn open(pass: &mut Pass, read: &AuthorityRead, tick: &Tick) -> Then {
     pass.seen_slot.clone_from(&slot);
     // The coordinator decides this for all tables of a set together.
     if let Some(slot) = slot.as_ref().filter(|_| !pass.set.is_member()) {
-        pass.intent.operation =
-            earlier_operation(&pass.intent, &pass.terms, slot).unwrap_or(pass.intent.operation);
+        pass.intent.operation = earlier_operation(&pass.intent, slot).unwrap_or(pass.intent.operation);
     }
     if pass.upkeep.is_some() {
         return upkeep::begin(pass, slot, missing.as_ref(), tick);
@@ -57,7 +56,7 @@ fn unread(pass: &Pass, finding: Finding) -> Then {
     finding.into()
 }
 
-fn own_slot(pass: &mut Pass, slot: FullSlot, missing: Option<Finding>, tick: &Tick) -> Then {
+fn own_slot(pass: &mut Pass, slot: Slot, missing: Option<Finding>, tick: &Tick) -> Then {
     pass.report.converged = true;
     match slot.record.phase {
         Phase::Completed if pass.intent.witnessed.is_some() => Then::done(End::Succeeded),
@@ -80,7 +79,7 @@ fn own_slot(pass: &mut Pass, slot: FullSlot, missing: Option<Finding>, tick: &Ti
     }
 }
 
-fn foreign_slot(pass: &mut Pass, slot: FullSlot, missing: Option<Finding>, tick: &Tick) -> Then {
+fn foreign_slot(pass: &mut Pass, slot: Slot, missing: Option<Finding>, tick: &Tick) -> Then {
     let listed = slot.record.payload.recent.iter().rev().find(|r| r.operation == pass.intent.operation);
     match listed.map(|r| r.ending) {
         // An operation listed as completed reports success, wherever the slot is now (F-2).
@@ -118,7 +117,7 @@ fn foreign_slot(pass: &mut Pass, slot: FullSlot, missing: Option<Finding>, tick:
     wait_for_holder(pass, &slot)
 }
 
-pub(crate) fn wait_for_holder(pass: &Pass, slot: &FullSlot) -> Then {
+pub(crate) fn wait_for_holder(pass: &Pass, slot: &Slot) -> Then {
     wait_for(pass, held_against(slot, &pass.intent.owner))
 }
 
@@ -130,12 +129,7 @@ pub(crate) fn wait_for(pass: &Pass, why: Finding) -> Then {
 }
 
 /// The record is free.
-pub(super) fn may_take(
-    pass: &mut Pass,
-    slot: Option<FullSlot>,
-    missing: Option<Finding>,
-    tick: &Tick,
-) -> Then {
+pub(super) fn may_take(pass: &mut Pass, slot: Option<Slot>, missing: Option<Finding>, tick: &Tick) -> Then {
     if pass.intent.deleted {
         return Then::done(End::Gone);
     }
@@ -153,7 +147,7 @@ pub(super) fn may_take(
 
 /// A PREPARED write that got no response could still land and take the slot for a failed object (C-10). So the slot is
 /// first taken and released: the late write then no longer matches its version.
-fn fail_expired(pass: &mut Pass, slot: Option<&FullSlot>, expired: Finding, tick: &Tick) -> Then {
+fn fail_expired(pass: &mut Pass, slot: Option<&Slot>, expired: Finding, tick: &Tick) -> Then {
     let version = slot.map(|slot| slot.version);
     match pass.retries.unanswered_prepare.take() {
         Some((over, mut write)) if over == version && write.record.operation == pass.intent.operation => {
@@ -167,12 +161,12 @@ fn fail_expired(pass: &mut Pass, slot: Option<&FullSlot>, expired: Finding, tick
 /// Reports a completed publication again, with a warning if the target has changed since (H-2).
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct LookingBack {
-    slot: FullSlot,
+    slot: Slot,
 }
 
 impl LookingBack {
     pub(crate) fn resume(self, pass: &mut Pass, answer: &MembersAnswer) -> Then {
-        pass.report.states = member_states(&self.slot.record, answer).0;
+        pass.report.states = observe(&self.slot.record, answer).0;
         Then::end(End::Succeeded, drifted(&self.slot, answer).into_iter().collect(), Requeue::Never)
     }
 }

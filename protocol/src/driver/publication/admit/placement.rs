@@ -11,7 +11,7 @@ use crate::observation::inventory::Member;
 use crate::observation::members::MembersAnswer;
 use crate::observation::unread::read_failures;
 use crate::placement::Goal;
-use crate::record::{FullRecord, FullSlot};
+use crate::record::{Record, Slot};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
@@ -49,7 +49,7 @@ pub(crate) fn narrow(pass: &mut Pass, plans_move: bool, reply: &mut PortAnswer) 
 }
 
 /// Copies the candidate to the holders that lack it, and reclaims its other copies.
-pub(super) fn fit_candidate(pass: &mut Pass, slot: Option<&FullSlot>, tick: &Tick) -> Then {
+pub(super) fn fit_candidate(pass: &mut Pass, slot: Option<&Slot>, tick: &Tick) -> Then {
     if pass.intent.suspended || tick.stopping {
         return Then::HoldBack;
     }
@@ -63,7 +63,7 @@ pub(super) fn fit_candidate(pass: &mut Pass, slot: Option<&FullSlot>, tick: &Tic
 }
 
 /// Goes on with a candidate's transition that holds the record. There may be no TablePlacement to do that.
-pub(super) fn continue_transition(pass: &mut Pass, slot: &FullSlot, tick: &Tick) -> Option<Then> {
+pub(super) fn continue_transition(pass: &mut Pass, slot: &Slot, tick: &Tick) -> Option<Then> {
     let candidate = candidate_in_transition(slot)?;
     let owner = &slot.record.payload.owner;
     if owner.uid == pass.intent.owner.uid {
@@ -73,7 +73,7 @@ pub(super) fn continue_transition(pass: &mut Pass, slot: &FullSlot, tick: &Tick)
     (!pass.gives_up()).then(|| AskingOwner::begin(pass, slot.clone(), tick))
 }
 
-pub(super) fn candidate_in_transition(slot: &FullSlot) -> Option<String> {
+pub(super) fn candidate_in_transition(slot: &Slot) -> Option<String> {
     slot.record.open_transition()?.candidate.clone()
 }
 
@@ -116,12 +116,7 @@ pub(crate) fn resume(pass: &mut Pass, outcome: Outcome) -> Then {
 
 impl Placed {
     /// The pass waits only for members that are not holders, which no other finding would name.
-    pub(crate) fn awaited(
-        &self,
-        record: &FullRecord,
-        answer: &MembersAnswer,
-        overdue: bool,
-    ) -> Option<Finding> {
+    pub(crate) fn awaited(&self, record: &Record, answer: &MembersAnswer, overdue: bool) -> Option<Finding> {
         if record.extension.others.is_empty() || answer.members.len() < record.payload.inventory.members.len()
         {
             return None;

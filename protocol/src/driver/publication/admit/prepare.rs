@@ -10,12 +10,12 @@ use crate::driver::publication::dispatch::queue_check::QueueCheck;
 use crate::driver::publication::dispatch::record_write::Writing;
 use crate::driver::publication::in_set::gates;
 use crate::driver::publication::{After, End, Pass, PortCall, Requeue, Stage, Then, Tick};
-use crate::record::FullSlot;
+use crate::record::Slot;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
 
-pub(crate) fn take(pass: &mut Pass, slot: Option<&FullSlot>, admitted: Admitted, tick: &Tick) -> Then {
+pub(crate) fn take(pass: &mut Pass, slot: Option<&Slot>, admitted: Admitted, tick: &Tick) -> Then {
     if let Some(then) = gates::before_taking(pass, slot, &admitted) {
         return then;
     }
@@ -26,7 +26,7 @@ pub(crate) fn take(pass: &mut Pass, slot: Option<&FullSlot>, admitted: Admitted,
     } else {
         let format = record_format(&pass.facades);
         pass.intent.prepare(slot, admitted, format, tick.now, &tick.random).and_then(|mut record| {
-            let rebuilt = pass.terms.rebuild.as_ref().and_then(|gate| gate.sealed().ok());
+            let rebuilt = pass.intent.terms.rebuild.as_ref().and_then(|gate| gate.sealed().ok());
             record.extension.rebuild = rebuilt.map(Box::new);
             pass.set.enlist(record)
         })
@@ -34,7 +34,7 @@ pub(crate) fn take(pass: &mut Pass, slot: Option<&FullSlot>, admitted: Admitted,
     record.map_or_else(Then::from, |record| write(pass, slot, record.into(), tick))
 }
 
-pub(super) fn write(pass: &Pass, over: Option<&FullSlot>, prepared: Write, tick: &Tick) -> Then {
+pub(super) fn write(pass: &Pass, over: Option<&Slot>, prepared: Write, tick: &Tick) -> Then {
     match over {
         Some(slot) => Then::write(slot, prepared, After::Prepared),
         None => Writing::begin(pass, None, prepared, None, After::Prepared, tick),
@@ -42,7 +42,7 @@ pub(super) fn write(pass: &Pass, over: Option<&FullSlot>, prepared: Write, tick:
 }
 
 /// PREPARED is ours, just written or found.
-pub(crate) fn prepared(pass: &mut Pass, slot: FullSlot, tick: &Tick) -> Then {
+pub(crate) fn prepared(pass: &mut Pass, slot: Slot, tick: &Tick) -> Then {
     pass.report.converged = true;
     if let Some(then) = pass.set.before_checking(&slot) {
         return then;
@@ -75,7 +75,7 @@ pub(crate) fn prepared(pass: &mut Pass, slot: FullSlot, tick: &Tick) -> Then {
 /// Writes the record's version into the status. No statement is sent until Kubernetes has acknowledged that (C-14).
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Witnessing {
-    slot: FullSlot,
+    slot: Slot,
 }
 
 impl Witnessing {
@@ -96,7 +96,7 @@ impl Witnessing {
     }
 }
 
-pub(crate) fn give_back(slot: &FullSlot, why: Option<Finding>, tick: &Tick) -> Then {
+pub(crate) fn give_back(slot: &Slot, why: Option<Finding>, tick: &Tick) -> Then {
     release(slot, tick.now).map_or_else(Then::halt, |record| Then::write(slot, record, After::Released(why)))
 }
 

@@ -8,7 +8,7 @@ use crate::driver::publication::admit::owner::AskingOwner;
 use crate::driver::publication::in_set::other_set::OtherSet;
 use crate::driver::publication::observe::torn_reads::Confirming;
 use crate::driver::publication::{End, Pass, Requeue, Then, Tick};
-use crate::record::{FullRecord, FullSlot};
+use crate::record::{Record, Slot};
 use crate::types::finding::Finding;
 use crate::types::limits::{SET_STANDSTILL_MS, STALLED_REOBSERVE_MS};
 use crate::types::phase::Phase;
@@ -23,10 +23,10 @@ pub(crate) struct Chores {
     refused: Vec<Task>,
     refusal: Option<Finding>,
     /// The final record that it read last, if that has fenced names to clear.
-    pub(crate) fenced: Option<Box<FullRecord>>,
+    pub(crate) fenced: Option<Box<Record>>,
 }
 
-pub(super) fn begin(pass: &mut Pass, slot: Option<FullSlot>, missing: Option<&Finding>, tick: &Tick) -> Then {
+pub(super) fn begin(pass: &mut Pass, slot: Option<Slot>, missing: Option<&Finding>, tick: &Tick) -> Then {
     match slot {
         Some(slot) if slot.record.is_held_by_set() => OtherSet::begin(pass, slot, missing, tick),
         Some(slot) => next(pass, &slot, missing, None, tick),
@@ -40,7 +40,7 @@ pub(super) fn begin(pass: &mut Pass, slot: Option<FullSlot>, missing: Option<&Fi
 /// `owner_gone` is none until the record's owner has been asked for.
 pub(super) fn next(
     pass: &mut Pass,
-    slot: &FullSlot,
+    slot: &Slot,
     missing: Option<&Finding>,
     owner_gone: Option<bool>,
     tick: &Tick,
@@ -55,7 +55,7 @@ pub(super) fn next(
             Some(true) => {
                 pass.intent.operation = record.operation;
                 pass.intent.names.clone_from(&record.payload.names);
-                pass.terms.automatic_repair = upkeep.automatic_repair;
+                pass.intent.terms.automatic_repair = upkeep.automatic_repair;
                 return Then::Observe(slot.clone());
             }
             Some(false) if is_idle => {

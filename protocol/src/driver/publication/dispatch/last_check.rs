@@ -7,7 +7,7 @@ use crate::driver::examination::{Facts, Objection, last_check};
 use crate::driver::ports::Beside;
 use crate::driver::publication::admit::{absence, add_reply, call_for, examination};
 use crate::driver::publication::{After, Pass, PortAnswer, Stage, Then, Tick};
-use crate::record::FullSlot;
+use crate::record::Slot;
 use crate::strategy;
 use crate::types::code::ErrorCode;
 use crate::types::rule::Rule;
@@ -15,9 +15,9 @@ use crate::types::rule::Rule;
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) enum LastCheck {
     /// The reads of the check, with the answers so far.
-    Tables { slot: FullSlot, facts: Box<Facts> },
+    Tables { slot: Slot, facts: Box<Facts> },
     /// The check holds, and the record is read once more.
-    Record { slot: FullSlot },
+    Record { slot: Slot },
 }
 
 impl LastCheck {
@@ -36,7 +36,7 @@ impl LastCheck {
     }
 
     /// Asks for the next read, or acts on the result.
-    pub(super) fn judge(pass: &mut Pass, slot: FullSlot, mut facts: Box<Facts>) -> Then {
+    pub(super) fn judge(pass: &mut Pass, slot: Slot, mut facts: Box<Facts>) -> Then {
         let (examination, mut writers) = (examination(pass, Some(&slot), &facts), Vec::new());
         let seen = slot.record.without_absent();
         let record = seen.as_ref().unwrap_or(&slot.record);
@@ -48,8 +48,8 @@ impl LastCheck {
                 // The last writes must be the last thing that is read.
                 facts.creations = None;
                 let beside = Beside {
-                    activity: pass.terms.rebuild.is_none(),
-                    creations: Protected::by(&pass.terms, &slot.record.generations()).is_some(),
+                    activity: pass.intent.terms.rebuild.is_none(),
+                    creations: Protected::by(&pass.intent.terms, &slot.record.generations()).is_some(),
                     ..Beside::default()
                 };
                 Stage::LastCheck(Self::Tables { slot, facts }).asks(call_for(read, beside))
@@ -66,7 +66,7 @@ impl LastCheck {
 }
 
 /// Every member must have read the PREPARED record that was judged.
-fn dispatch(pass: &mut Pass, slot: FullSlot, read: &AuthorityRead, tick: &Tick) -> Then {
+fn dispatch(pass: &mut Pass, slot: Slot, read: &AuthorityRead, tick: &Tick) -> Then {
     let found = match pass.judge(read, tick) {
         Ok(found) => found,
         Err(finding) => return finding.into(),
@@ -101,5 +101,5 @@ fn dispatch(pass: &mut Pass, slot: FullSlot, read: &AuthorityRead, tick: &Tick) 
         return Then::HoldBack;
     }
     let next = strategy::begin(&slot.record, pass.intent.deadlines, tick.now, &tick.random);
-    Then::write(&slot, slot.record.changed_to(next), After::Dispatch)
+    Then::write(&slot, next, After::Dispatch)
 }

@@ -5,7 +5,7 @@ use crate::authority::local::LocalOutcome;
 use crate::driver::publication::in_set::gates::InSet;
 use crate::driver::publication::{After, End, Pass, PortAnswer, PortCall, Stage, Then, Tick};
 use crate::observation::members::MembersAnswer;
-use crate::record::FullSlot;
+use crate::record::Slot;
 use crate::strategy::exchange::classify::Classification;
 use crate::strategy::partitions::{Replacement, Stop};
 use crate::types::finding::Severity;
@@ -15,7 +15,7 @@ use crate::verdict::evidence;
 /// One look at a dispatched record.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Replacing {
-    slot: FullSlot,
+    slot: Slot,
     awaits: Awaited,
     /// Empty until they have answered.
     members: MembersAnswer,
@@ -32,7 +32,7 @@ enum Awaited {
 
 impl Replacing {
     /// None unless the record is replacing partitions.
-    pub(crate) fn begin(pass: &mut Pass, slot: &FullSlot, tick: &Tick) -> Option<Then> {
+    pub(crate) fn begin(pass: &mut Pass, slot: &Slot, tick: &Tick) -> Option<Then> {
         let ask = pass.ask_with_health(Replacement::of(&slot.record, tick.now, &tick.random)?.names());
         pass.remember(slot, tick);
         pass.seen_slot = Some(slot.clone());
@@ -51,8 +51,7 @@ impl Replacing {
             (Awaited::Members, PortAnswer::Members { members, .. }) => {
                 let (states, stop) = replacement.states(&members);
                 let report = &mut pass.report;
-                report.evidence =
-                    Some(evidence::digest(&slot.base(), evidence::queue_digest(Some(&[])), &members));
+                report.evidence = Some(evidence::digest(&slot, evidence::queue_digest(Some(&[])), &members));
                 report.states = states;
                 report.class = Some(Classification::InProgress);
                 report.looked_at = Some(slot.version);
@@ -84,12 +83,12 @@ impl Replacing {
     }
 }
 
-fn replacement<'a>(set: &'a InSet, slot: &'a FullSlot, tick: &'a Tick) -> Option<Replacement<'a>> {
+fn replacement<'a>(set: &'a InSet, slot: &'a Slot, tick: &'a Tick) -> Option<Replacement<'a>> {
     Some(Replacement::of(&slot.record, tick.now, &tick.random)?.under(set.revert()))
 }
 
 /// T-4: an acknowledgement is stored before anything else is done.
-pub(super) fn sent(pass: &mut Pass, slot: &FullSlot, outcomes: &[LocalOutcome], tick: &Tick) -> Option<Then> {
+pub(super) fn sent(pass: &mut Pass, slot: &Slot, outcomes: &[LocalOutcome], tick: &Tick) -> Option<Then> {
     let replacement = replacement(&pass.set, slot, tick)?;
     if let Some(denied) = replacement.twin_is_denied(outcomes).filter(|_| slot.record.extension.set.is_none())
     {
@@ -104,7 +103,7 @@ pub(super) fn sent(pass: &mut Pass, slot: &FullSlot, outcomes: &[LocalOutcome], 
     Some(store(pass, slot, write, tick))
 }
 
-fn store(pass: &mut Pass, slot: &FullSlot, write: Write, tick: &Tick) -> Then {
+fn store(pass: &mut Pass, slot: &Slot, write: Write, tick: &Tick) -> Then {
     let Write { record, orders } = &write;
     match pass.intent.denied.clone() {
         _ if orders.is_empty() => {}

@@ -7,7 +7,7 @@ use crate::observation::database::DatabaseAnswer;
 use crate::observation::failure::ReadFailure;
 use crate::observation::queue::{QueueDoubt, QueueView};
 use crate::observation::unread::read_failure;
-use crate::record::{FullRecord, FullSlot, Record};
+use crate::record::{Record, Slot};
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::identity::{Action, CorrelationToken, Random};
@@ -20,21 +20,20 @@ const UNPARSABLE_ENTRY: &str = "SELECT from system.distributed_ddl_queue as the 
 /// Runs the scan that would follow the dispatch.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct QueueCheck {
-    slot: FullSlot,
+    slot: Slot,
     /// The record to write next. Without it the last check follows.
-    cleanup: Option<Box<FullRecord>>,
+    cleanup: Option<Box<Record>>,
 }
 
 impl QueueCheck {
-    pub(crate) fn begin(pass: &Pass, slot: FullSlot, cleanup: Option<Box<FullRecord>>) -> Then {
+    pub(crate) fn begin(pass: &Pass, slot: Slot, cleanup: Option<Box<Record>>) -> Then {
         // Epochs start at 1, so no statement has this token.
         let unused = CorrelationToken::draw(pass.intent.operation, Action::Publish, 0, &Random([0; 32]));
         Stage::QueueCheck(Self { slot, cleanup }).asks(pass.scan(vec![unused]))
     }
 
     /// A scan costs thousands of Keeper requests, so it is not repeated if this observation has made one.
-    pub(crate) fn before_cleanup(pass: &Pass, slot: FullSlot, next: Record, tick: &Tick) -> Then {
-        let next = slot.record.changed_to(next);
+    pub(crate) fn before_cleanup(pass: &Pass, slot: Slot, next: Record, tick: &Tick) -> Then {
         let scanned =
             pass.report.queues.values().any(|view| *view != QueueView::Unknown(QueueDoubt::Unreadable));
         if scanned {
@@ -73,11 +72,11 @@ impl QueueCheck {
     }
 }
 
-pub(super) fn dispatch_cleanup(slot: &FullSlot, next: FullRecord, tick: &Tick) -> Then {
+pub(super) fn dispatch_cleanup(slot: &Slot, next: Record, tick: &Tick) -> Then {
     if tick.stopping { Then::HoldBack } else { Then::write(slot, next, After::Dispatch) }
 }
 
-pub(super) fn queue_unreadable(record: &FullRecord, failure: ReadFailure) -> Finding {
+pub(super) fn queue_unreadable(record: &Record, failure: ReadFailure) -> Finding {
     let source = if record.extension.database.is_some() {
         "the database's log"
     } else {

@@ -10,7 +10,7 @@ use crate::driver::publication::outcome::requeue::cleanup_pause;
 use crate::driver::publication::repair::why_abandoned;
 use crate::driver::publication::{End, Pass, PortAnswer, PortCall, Stage, Then, Tick};
 use crate::receipt::Look;
-use crate::record::FullSlot;
+use crate::record::Slot;
 use crate::sql::parse::Statement;
 use crate::strategy;
 use crate::strategy::exchange::classify::Classification;
@@ -43,7 +43,7 @@ pub(crate) enum After {
 /// A write that a stage asks for.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Update {
-    pub(crate) from: FullSlot,
+    pub(crate) from: Slot,
     pub(crate) write: Write,
     pub(crate) after: After,
 }
@@ -101,7 +101,7 @@ impl Writing {
     /// The caller has judged the transition.
     pub(crate) fn begin(
         pass: &Pass,
-        from: Option<&FullSlot>,
+        from: Option<&Slot>,
         write: impl Into<Write>,
         statement: Option<Statement>,
         after: After,

@@ -11,7 +11,7 @@ use crate::driver::publication::{
     After, End, Pass, PortAnswer, PortCall, Requeue, Retries, Stage, Then, Tick,
 };
 use crate::observation::queue::{QueueDoubt, QueueView};
-use crate::record::{FullRecord, FullSlot};
+use crate::record::{Record, Slot};
 use crate::strategy;
 use crate::strategy::decision::{Allowance, Decision, Evidence};
 use crate::strategy::exchange::classify::{Cause, Classification};
@@ -26,12 +26,12 @@ const PAUSE_MAX_MS: u64 = 60_000;
 /// Asks the initiator for the statement's entry before the dispatch is taken back.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct RefusalCheck {
-    slot: FullSlot,
-    next: Box<FullRecord>,
+    slot: Slot,
+    next: Box<Record>,
 }
 
 impl RefusalCheck {
-    pub(crate) fn begin(pass: &mut Pass, slot: FullSlot, next: FullRecord) -> Then {
+    pub(crate) fn begin(pass: &mut Pass, slot: Slot, next: Record) -> Then {
         let Some((refusal, _)) = &pass.retries.refused else { return Then::halt() };
         // Keeper shows a session its own writes, so only the initiator is sure to see an entry that it created.
         let (tokens, server) = (vec![refusal.token.clone()], Some(refusal.server.clone()));
@@ -66,12 +66,12 @@ impl Retries {
     /// The record that takes the refused dispatch back, if queue and tables agree that the statement never ran.
     pub(crate) fn without_refused(
         &mut self,
-        slot: &FullSlot,
+        slot: &Slot,
         class: Classification,
         evidence: &Evidence,
         allowance: Allowance,
         tick: &Tick,
-    ) -> Option<FullRecord> {
+    ) -> Option<Record> {
         self.refused.as_ref()?;
         if slot.record.phase == Phase::Dispatching {
             if evidence.states.values().any(MemberState::is_published) {
@@ -90,8 +90,8 @@ impl Retries {
         before.epoch -= 1;
         // Both were true of the previous statement, or did not matter, when the refused one was dispatched.
         let allowance = Allowance { visibility_over: true, retry_failed_drop: true, ..allowance };
-        match strategy::decide(&before, evidence, allowance, tick.now, &tick.random).decision {
-            Decision::Dispatch(next) if next.phase == slot.record.phase => Some(before.changed_to(*next)),
+        match strategy::step(&before, evidence, allowance, tick.now, &tick.random).decision {
+            Decision::Dispatch(next) if next.phase == slot.record.phase => Some(*next),
             _ => None,
         }
     }

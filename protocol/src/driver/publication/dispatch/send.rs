@@ -8,23 +8,23 @@ use crate::driver::intent::release;
 use crate::driver::ports::{Order, SendOutcome};
 use crate::driver::publication::observe::Observing;
 use crate::driver::publication::{After, Pass, PortAnswer, PortCall, Retries, Stage, Then, Tick};
-use crate::record::FullSlot;
+use crate::record::Slot;
 
 /// Waits for the answer to a queued statement, or to statements for single servers.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Sending {
-    slot: FullSlot,
+    slot: Slot,
     is_local: bool,
 }
 
 impl Sending {
-    pub(super) fn queued(pass: &mut Pass, slot: FullSlot, permit: DispatchPermit) -> Then {
+    pub(super) fn queued(pass: &mut Pass, slot: Slot, permit: DispatchPermit) -> Then {
         let order = Order { statement: permit.statement().clone() };
         pass.dispatched += 1;
         Stage::Sending(Self { slot, is_local: false }).asks(PortCall::Send(permit, order))
     }
 
-    pub(super) fn local(slot: FullSlot, permits: Vec<LocalPermit>) -> Then {
+    pub(super) fn local(slot: Slot, permits: Vec<LocalPermit>) -> Then {
         Stage::Sending(Self { slot, is_local: true }).asks(PortCall::SendLocal(permits))
     }
 
@@ -54,7 +54,7 @@ impl Sending {
 }
 
 /// No answer proves what the statement did, so the queue is always looked up (D-3).
-fn sent(slot: FullSlot, outcome: SendOutcome, tick: &Tick) -> Then {
+fn sent(slot: Slot, outcome: SendOutcome, tick: &Tick) -> Then {
     match outcome {
         // F: the read-back of the dispatch is this observation's first read of the record.
         SendOutcome::Answered => Then::Observe(slot),

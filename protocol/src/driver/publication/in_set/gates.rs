@@ -13,7 +13,7 @@ use crate::driver::publication::observe::torn_reads::Confirming;
 use crate::driver::publication::{
     After, BACKOFF_DOUBLINGS_MAX, Driver, End, Pass, PortCall, Report, Requeue, Stage, Then, Tick,
 };
-use crate::record::{Direction, FullRecord, FullSlot, Membership, Orderer, SetEnding, VerdictNote};
+use crate::record::{Direction, Membership, Orderer, Record, SetEnding, Slot, VerdictNote};
 use crate::sql::parse::TableName;
 use crate::strategy::repair;
 use crate::types::canonical::Digest;
@@ -72,7 +72,7 @@ pub(crate) struct InSet {
     /// What the record will say of the set, and all of the set's tables.
     joins: Option<Box<(Membership, Vec<TableName>)>>,
     /// The record as it was last read or written.
-    pub(crate) known: Option<Box<FullSlot>>,
+    pub(crate) known: Option<Box<Slot>>,
     /// The pass over the set is ending.
     dismissed: bool,
     /// A driver that ran alone has found work for a coordinator.
@@ -104,14 +104,14 @@ impl InSet {
         }
     }
 
-    pub(crate) fn note(&mut self, slot: Option<&FullSlot>) {
+    pub(crate) fn note(&mut self, slot: Option<&Slot>) {
         if self.is_member() {
             self.known = slot.cloned().map(Box::new);
         }
     }
 
     /// Adds the membership to the record that takes the slot.
-    pub(crate) fn enlist(&self, mut record: FullRecord) -> Result<FullRecord, Finding> {
+    pub(crate) fn enlist(&self, mut record: Record) -> Result<Record, Finding> {
         let Some((membership, tables)) = self.joins.as_deref() else { return Ok(record) };
         if membership.guest {
             record.payload.owner.created_ms = 0;
@@ -126,7 +126,7 @@ impl InSet {
         Ok(record)
     }
 
-    pub(crate) fn before_checking(&self, slot: &FullSlot) -> Option<Then> {
+    pub(crate) fn before_checking(&self, slot: &Slot) -> Option<Then> {
         let waits = slot.record.extension.set.is_some() && !self.open.contains(&Gate::Taken);
         waits.then(|| Stopped::at(Gate::Taken, Pending::Check(slot.clone())))
     }
@@ -143,8 +143,8 @@ pub(crate) struct Stopped {
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 #[allow(clippy::large_enum_variant, reason = "a driver has one at most")]
 enum Pending {
-    Take(Option<FullSlot>, Admitted),
-    Check(FullSlot),
+    Take(Option<Slot>, Admitted),
+    Check(Slot),
     Write(Update),
 }
 
@@ -200,12 +200,12 @@ impl Driver {
     pub(crate) fn committed(&mut self) {
         if let Some(slot) = &self.pass.set.known {
             self.pass.set.stage = SetStage::Committed(slot.record.fence_digest(), None);
-            self.pass.terms.automatic_repair = true;
+            self.pass.intent.terms.automatic_repair = true;
         }
     }
 
     /// The coordinator has stored a decision in the version that this driver is about to replace.
-    pub(crate) fn decided(&mut self, slot: &FullSlot) {
+    pub(crate) fn decided(&mut self, slot: &Slot) {
         if let Stage::Stopped(stopped) = &mut self.stage
             && let Pending::Write(update) = &mut stopped.pending
             && update.from.version + 1 == slot.version
@@ -220,7 +220,7 @@ impl Driver {
 /// None if the driver goes on as it would alone.
 pub(crate) fn after_first_read(
     pass: &mut Pass,
-    slot: Option<&FullSlot>,
+    slot: Option<&Slot>,
     missing: Option<&Finding>,
     tick: &Tick,
 ) -> Option<Then> {
@@ -243,7 +243,7 @@ pub(crate) fn after_first_read(
 }
 
 /// S-4, Q-1: stores the set's direction in this table's record, unless it is there. The repair does the rest.
-fn order_revert(slot: &FullSlot, verdict: &VerdictNote, tick: &Tick) -> Option<Then> {
+fn order_revert(slot: &Slot, verdict: &VerdictNote, tick: &Tick) -> Option<Then> {
     // T-5: partitions go back by their own strategy.
     let is_partial = slot.record.is_partial() && slot.record.phase.is_dispatched();
     if is_partial || repair::is_ordered_by_set(&slot.record) {
@@ -271,7 +271,7 @@ pub(super) fn leave_to_set(pass: &mut Pass) -> Then {
 }
 
 /// S-1: the table has passed admission and its checks.
-pub(crate) fn before_taking(pass: &mut Pass, slot: Option<&FullSlot>, bound: &Admitted) -> Option<Then> {
+pub(crate) fn before_taking(pass: &mut Pass, slot: Option<&Slot>, bound: &Admitted) -> Option<Then> {
     if pass.set.stage == SetStage::Alone {
         return (!pass.guests().is_empty()).then(|| leave_to_set(pass));
     }
@@ -294,7 +294,7 @@ pub(crate) fn before_writing(pass: &mut Pass, update: &Update, tick: &Tick) -> O
 }
 
 /// S-2: in place of a release. Before the commit, the coordinator aborts when this driver has ended.
-fn keep_held(pass: &mut Pass, from: &FullSlot, after: After, tick: &Tick) -> Then {
+fn keep_held(pass: &mut Pass, from: &Slot, after: After, tick: &Tick) -> Then {
     match after {
         // C-12, N-6: the statement is known not to have been sent, so the table waits for a new dispatch.
         after if from.record.phase == Phase::Dispatching => {
@@ -313,7 +313,7 @@ fn keep_held(pass: &mut Pass, from: &FullSlot, after: After, tick: &Tick) -> The
 }
 
 /// D-6: the queue result would have been stored with the first step of the cleanup, which may now be days away.
-fn keep_receipt(from: &FullSlot, next: &FullRecord, tick: &Tick) -> Then {
+fn keep_receipt(from: &Slot, next: &Record, tick: &Tick) -> Then {
     let published =
         next.payload.dispatches.first().filter(|first| first.is_accounted() && !next.is_partial());
     let Some(published) = published.filter(|known| from.record.last_dispatch() != Some(known)) else {

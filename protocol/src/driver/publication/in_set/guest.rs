@@ -1,20 +1,20 @@
 //! U-3: a table whose record a set holds without sending a statement for it.
 
+use crate::admission::Admitted;
 use crate::admission::references::Assessment;
-use crate::admission::{Admitted, Bound};
 use crate::authority::control_table::bound_to;
 use crate::driver::publication::{Pass, PortCall, Stage, Then};
 use crate::observation::generation::GenerationIdentity;
 use crate::observation::inventory::{Inventory, Member};
 use crate::observation::members::MembersAnswer;
-use crate::record::{FullRecord, FullSlot, MemberTables, Retention};
+use crate::record::{MemberTables, Record, Retention, Slot};
 use crate::types::code::ErrorCode;
 use crate::types::phase::Phase;
 use crate::types::rule::Rule;
 
 /// The record is free. It goes on binding the table that it binds now, so that the drift watch sees no change.
-pub(crate) fn admit(pass: &mut Pass, slot: Option<FullSlot>) -> Then {
-    let Some(FullSlot { record, .. }) = &slot else {
+pub(crate) fn admit(pass: &mut Pass, slot: Option<Slot>) -> Then {
+    let Some(Slot { record, .. }) = &slot else {
         return Stage::AdmittingGuest
             .asks(PortCall::members(pass.ask(vec![pass.intent.names.target.clone()])));
     };
@@ -44,24 +44,22 @@ pub(crate) fn resume(pass: &mut Pass, answer: &MembersAnswer) -> Then {
     found.map_or_else(Then::from, |(inventory, tables)| hold(pass, None, inventory, tables))
 }
 
-fn hold(
-    pass: &mut Pass,
-    slot: Option<FullSlot>,
-    inventory: Inventory,
-    tables: Vec<GenerationIdentity>,
-) -> Then {
+fn hold(pass: &mut Pass, slot: Option<Slot>, inventory: Inventory, tables: Vec<GenerationIdentity>) -> Then {
     let record = slot.as_ref().map(|slot| &slot.record);
     // U-1: a guest's record lists its new children from the moment that it is taken, before any of them can be published.
     let mut held = Assessment::default();
-    held.references = record.map(FullRecord::references_after).unwrap_or_default();
-    pass.terms.references.new_children.iter().for_each(|child| held.references.list_child(child));
+    held.references = record.map(Record::references_after).unwrap_or_default();
+    pass.intent.terms.references.new_children.iter().for_each(|child| held.references.list_child(child));
     let Some(first) = tables.first().cloned() else { return Then::halt() };
     let unchanged =
         |live: GenerationIdentity| MemberTables { predecessor: Some(live.clone()), desired: live };
     let bound = Admitted {
         partial: None,
         loads: None,
-        bound: Bound { inventory, predecessor: Some(first.clone()), desired: first, row_count: 0 },
+        inventory,
+        predecessor: Some(first.clone()),
+        desired: first,
+        row_count: 0,
         by_member: tables.into_iter().map(unchanged).collect(),
         others: record.map(|record| record.extension.others.clone()).unwrap_or_default(),
         empty_shards: Vec::new(),

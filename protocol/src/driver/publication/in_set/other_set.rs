@@ -8,7 +8,7 @@ use crate::driver::publication::{
     After, End, Pass, PortAnswer, PortCall, Requeue, Retries, Stage, Then, Tick, record_read,
 };
 use crate::driver::standing::{Change, Clearing, Standing, View, clearing, is_set_back, standing};
-use crate::record::FullSlot;
+use crate::record::Slot;
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -42,13 +42,13 @@ pub struct Met {
 /// Finds out whether this record, which a set holds, can be freed.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) enum OtherSet {
-    ReadingFirst(FullSlot),
-    AskingOwner(FullSlot),
+    ReadingFirst(Slot),
+    AskingOwner(Slot),
 }
 
 impl OtherSet {
     /// C-11 does not apply: only the set's first record tells whether this one may be freed.
-    pub(crate) fn begin(pass: &mut Pass, slot: FullSlot, missing: Option<&Finding>, tick: &Tick) -> Then {
+    pub(crate) fn begin(pass: &mut Pass, slot: Slot, missing: Option<&Finding>, tick: &Tick) -> Then {
         if missing.is_some() || pass.met.writes >= WRITES_PER_PASS_MAX {
             return wait(pass, &slot);
         }
@@ -86,7 +86,7 @@ impl OtherSet {
     }
 }
 
-fn judge_set(pass: &mut Pass, slot: FullSlot, first: Option<&FullSlot>, tick: &Tick) -> Then {
+fn judge_set(pass: &mut Pass, slot: Slot, first: Option<&Slot>, tick: &Tick) -> Then {
     let first_view = first.map(View::of);
     let view = View::of(&slot);
     let stood_still = first.is_some_and(|first| has_stood_still(&mut pass.retries, first, tick));
@@ -104,14 +104,14 @@ fn judge_set(pass: &mut Pass, slot: FullSlot, first: Option<&FullSlot>, tick: &T
 }
 
 /// By this process's monotonic clock, from its first read of the attempt (S-3).
-fn has_stood_still(retries: &mut Retries, first: &FullSlot, tick: &Tick) -> bool {
+fn has_stood_still(retries: &mut Retries, first: &Slot, tick: &Tick) -> bool {
     let (attempt, now) = (first.record.fence, tick.now.boot_ms);
     retries.watched.take_if(|(watched, _)| *watched != attempt);
     let (_, since) = *retries.watched.get_or_insert((attempt, now));
     now.saturating_sub(since) >= SET_STANDSTILL_MS
 }
 
-fn clear(pass: &mut Pass, slot: &FullSlot, aborts: bool, tick: &Tick) -> Then {
+fn clear(pass: &mut Pass, slot: &Slot, aborts: bool, tick: &Tick) -> Then {
     pass.met.writes += 1;
     pass.move_writes += 1;
     let released = Change::Release.apply(slot, tick.now);
@@ -119,7 +119,7 @@ fn clear(pass: &mut Pass, slot: &FullSlot, aborts: bool, tick: &Tick) -> Then {
 }
 
 /// The upkeep leaves a committed set to its object for as long as that exists, or makes progress (S-4).
-fn carry_set(pass: &mut Pass, slot: FullSlot, tick: &Tick) -> Then {
+fn carry_set(pass: &mut Pass, slot: Slot, tick: &Tick) -> Then {
     let payload = &slot.record.payload;
     if tick.now.wall_ms < payload.updated_ms.saturating_add(SET_STANDSTILL_MS) {
         return wait(pass, &slot);
@@ -132,7 +132,7 @@ fn carry_set(pass: &mut Pass, slot: FullSlot, tick: &Tick) -> Then {
     Stage::OtherSet(OtherSet::AskingOwner(slot)).asks(ask)
 }
 
-fn wait(pass: &mut Pass, slot: &FullSlot) -> Then {
+fn wait(pass: &mut Pass, slot: &Slot) -> Then {
     if pass.upkeep.is_some() {
         return Then::end(End::Succeeded, vec![], Requeue::AfterMs(SET_STANDSTILL_MS));
     }

@@ -20,7 +20,7 @@ use crate::driver::publication::repair::{Repairing, skips_cleanup_wait, why_aban
 use crate::observation::database::DatabaseAnswer;
 use crate::observation::members::MembersAnswer;
 use crate::observation::queue::{QueueDoubt, QueueView};
-use crate::record::{FullRecord, FullSlot};
+use crate::record::{Record, Slot};
 use crate::strategy;
 use crate::strategy::decision::{Allowance, Decision};
 use crate::strategy::exchange::classify::{Cause, Classification};
@@ -56,21 +56,21 @@ pub(crate) enum Observing {
     /// The record is read first if the statement got no answer.
     Rereading,
     Queue {
-        slot: FullSlot,
+        slot: Slot,
     },
     Members {
-        slot: FullSlot,
+        slot: Slot,
         queues: Queues,
     },
     Record {
-        slot: FullSlot,
+        slot: Slot,
         queues: Queues,
         members: MembersAnswer,
     },
 }
 
 impl Observing {
-    pub(super) fn begin(pass: &mut Pass, slot: FullSlot, tick: &Tick) -> Then {
+    pub(super) fn begin(pass: &mut Pass, slot: Slot, tick: &Tick) -> Then {
         // The holder of a permit may have released it meanwhile (C-12): admission's again, not a failure.
         if matches!(slot.record.phase, Phase::Prepared | Phase::Released) {
             return Then::again();
@@ -122,7 +122,7 @@ impl Observing {
         }
     }
 
-    fn queue_read(pass: &mut Pass, slot: FullSlot, reply: PortAnswer) -> Then {
+    fn queue_read(pass: &mut Pass, slot: Slot, reply: PortAnswer) -> Then {
         if let PortAnswer::Database(answer) = &reply {
             pass.observed.database = Some(Box::new(answer.clone()));
         }
@@ -137,14 +137,14 @@ impl Observing {
         Self::read_members(pass, slot, queues)
     }
 
-    fn read_members(pass: &Pass, slot: FullSlot, queues: Queues) -> Then {
+    fn read_members(pass: &Pass, slot: Slot, queues: Queues) -> Then {
         let ask = pass.ask_with_health(slot.record.table_names());
         Stage::Observing(Self::Members { slot, queues }).asks(PortCall::States(ask))
     }
 }
 
 /// Whether the pass goes on with this record: its own, or the move that it has been working on.
-fn follows(pass: &Pass, FullSlot { record, .. }: &FullSlot) -> bool {
+fn follows(pass: &Pass, Slot { record, .. }: &Slot) -> bool {
     let seen = pass.seen_slot.as_ref().map(|slot| &slot.record);
     record.operation == pass.intent.operation
         || seen.is_some_and(|seen| seen.is_move() && seen.operation == record.operation)
@@ -153,19 +153,18 @@ fn follows(pass: &Pass, FullSlot { record, .. }: &FullSlot) -> bool {
 /// Acts on a complete observation.
 fn decide(
     pass: &mut Pass,
-    slot: FullSlot,
+    slot: Slot,
     queues: Queues,
     answer: &MembersAnswer,
     read: &AuthorityRead,
     tick: &Tick,
 ) -> Then {
-    pass.report.evidence =
-        pass.observed.queue_evidence.map(|queue| evidence::digest(&slot.base(), queue, answer));
+    pass.report.evidence = pass.observed.queue_evidence.map(|queue| evidence::digest(&slot, queue, answer));
     let mut evidence = strategy::evidence(&slot.record, answer, queues);
     let mut findings = database::weigh(pass, &slot.record, &mut evidence);
     let seen_for = pass.memory.seen.map_or(0, |(_, since)| pass.observed.looked_at.saturating_sub(since));
     let allowance = allowance(pass, &slot.record, seen_for, tick);
-    let decided = strategy::decide(&slot.record, &evidence, allowance, tick.now, &tick.random);
+    let decided = strategy::step(&slot.record, &evidence, allowance, tick.now, &tick.random);
     // P-6: a replica that began to recover between two queries tears an observation too.
     let may_be_recovering =
         decided.decision == Decision::FailClosed && slot.record.extension.database.is_some();
@@ -193,7 +192,7 @@ fn decide(
         Diagnosing::before_ending(pass, ending, &slot.record, (answer, read), seen_for)
     };
     match decided.decision {
-        Decision::Store(next) => Then::write(&slot, slot.record.changed_to(*next), After::Stored),
+        Decision::Store(next) => Then::write(&slot, *next, After::Stored),
         Decision::Dispatch(next) => match cleanup_pause(&slot.record, &pass.report.states, seen_for) {
             // Many things start a pass early. Only a person's change cuts the pause short.
             Some((finding, rest)) if !allowance.retry_failed_drop => {
@@ -220,7 +219,7 @@ fn decide(
     }
 }
 
-fn allowance(pass: &Pass, record: &FullRecord, seen_for_ms: u64, tick: &Tick) -> Allowance {
+fn allowance(pass: &Pass, record: &Record, seen_for_ms: u64, tick: &Tick) -> Allowance {
     let today = pass.intent.deadlines;
     // A missing entry is the last one's: what was dispatched before it is settled (G-4).
     let sent = record.last_dispatch().map_or(today, |last| today.of_sent(last.timeout_ms));

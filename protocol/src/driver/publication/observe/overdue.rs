@@ -5,7 +5,7 @@ use crate::driver::diagnose::{self, StuckCause};
 use crate::driver::publication::{Ending, Pass, PortAnswer, PortCall, Stage, Then};
 use crate::observation::inventory::Inventory;
 use crate::observation::members::MembersAnswer;
-use crate::record::FullRecord;
+use crate::record::Record;
 use crate::types::identity::ServerUuid;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,7 +24,7 @@ impl Diagnosing {
     pub(super) fn before_ending(
         pass: &Pass,
         mut ending: Ending,
-        record: &FullRecord,
+        record: &Record,
         (answer, read): (&MembersAnswer, &AuthorityRead),
         seen_for_ms: u64,
     ) -> Then {

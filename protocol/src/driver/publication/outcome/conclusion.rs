@@ -19,7 +19,7 @@ const DEADLINE_PASSED: &str = "admissionDeadlineSeconds passed before dispatch";
 pub struct Conclusion {
     /// How the pass ended, and its evidence.
     pub report: Report,
-    /// Of the last record that the pass read or wrote. That is [`Report::slot`], if the report has one.
+    /// Of the last record that the pass read or wrote, even if that is another operation's and so not [`Report::slot`].
     pub extension: Extension,
     /// verified writes that renamed a retained table. [`Report::passed`] does not have them.
     pub move_writes: usize,

@@ -46,8 +46,7 @@ impl Pass {
         let requeue = self.hurried(end, requeue);
         moving::name_in_findings(self, &mut findings);
         let findings = self.retries.with_refusal(end, findings);
-        let own = self.seen_slot.take().filter(|slot| slot.record.operation == self.intent.operation);
-        let slot = own.map(|slot| slot.base());
+        let slot = self.seen_slot.take().filter(|slot| slot.record.operation == self.intent.operation);
         let memory = std::mem::take(&mut self.memory);
         Box::new(Report { end, slot, findings, requeue, memory, ..self.report.clone() })
     }

@@ -9,7 +9,7 @@ use crate::authority::Write;
 use crate::authority::local::LocalOrder;
 use crate::observation::members::MembersAnswer;
 use crate::observation::queue::QueueDoubt;
-use crate::record::{Direction, FullRecord, FullSlot, Orderer, Repair};
+use crate::record::{Direction, Orderer, Record, Repair, Slot};
 use crate::strategy::decision::{Decision, Evidence, Step};
 use crate::strategy::exchange::classify::{Cause, Classification};
 use crate::strategy::partitions::withdrawn;
@@ -42,7 +42,7 @@ pub struct Progress {
 }
 
 impl Progress {
-    pub(super) fn note(&mut self, before: Option<&Repair>, written: &FullRecord) {
+    pub(super) fn note(&mut self, before: Option<&Repair>, written: &Record) {
         let Some(now) = written.extension.repair.as_deref() else { return };
         let is_untouched = |repair: &Repair| repair.own_steps().is_empty() && repair.proved_ms.is_none();
         let order = Some((now.direction, now.ordered_by));
@@ -59,7 +59,7 @@ impl Progress {
 #[derive(Debug)]
 pub(crate) struct Repairing {
     /// What the next write starts from.
-    record: FullRecord,
+    record: Record,
     repair: Repair,
     held: Vec<Holding>,
     turn: Turn,
@@ -69,7 +69,7 @@ impl Repairing {
     /// None if the observation is for sections F and G to act on.
     pub(super) fn of(
         pass: &mut Pass,
-        record: &FullRecord,
+        record: &Record,
         (decided, evidence, answer): (&Step, &Evidence, &MembersAnswer),
         seen_for_ms: u64,
         tick: &Tick,
@@ -112,7 +112,7 @@ impl Repairing {
     pub(super) fn advance(
         found: Result<Self, Finding>,
         pass: &mut Pass,
-        slot: FullSlot,
+        slot: Slot,
         seen_for_ms: u64,
         tick: &Tick,
     ) -> Then {
@@ -159,11 +159,11 @@ impl Repairing {
 }
 
 pub(super) fn repairs(pass: &Pass) -> bool {
-    pass.terms.automatic_repair || pass.extension.repair.is_some() || pass.extension.rebuild.is_some()
+    pass.intent.terms.automatic_repair || pass.extension.repair.is_some() || pass.extension.rebuild.is_some()
 }
 
 /// Whether a statement without an entry is no longer waited for. Safety does not depend on it, so any clock will do.
-fn is_given_up(record: &FullRecord, seen_for_ms: u64, tick: &Tick) -> bool {
+fn is_given_up(record: &Record, seen_for_ms: u64, tick: &Tick) -> bool {
     record.last_dispatch().is_some_and(|last| {
         let age_ms = seen_for_ms.max(tick.now.wall_ms.saturating_sub(last.at_ms));
         last.entry.is_some() || age_ms > ENTRY_EXPECTED_MS
@@ -171,18 +171,12 @@ fn is_given_up(record: &FullRecord, seen_for_ms: u64, tick: &Tick) -> bool {
 }
 
 /// A cleanup statement is fenced by the next one, so whoever repairs need not wait for it either.
-pub(super) fn skips_cleanup_wait(pass: &Pass, record: &FullRecord, seen_for_ms: u64, tick: &Tick) -> bool {
+pub(super) fn skips_cleanup_wait(pass: &Pass, record: &Record, seen_for_ms: u64, tick: &Tick) -> bool {
     repairs(pass) && record.phase.is_cleanup() && is_given_up(record, seen_for_ms, tick)
 }
 
 /// Only a person may publish a new table that has changed since its admission.
-fn write_if_unchanged(
-    pass: &mut Pass,
-    slot: &FullSlot,
-    write: Write,
-    found: Revalidation,
-    tick: &Tick,
-) -> Then {
+fn write_if_unchanged(pass: &mut Pass, slot: &Slot, write: Write, found: Revalidation, tick: &Tick) -> Then {
     let finding = match found {
         Revalidation::Holds if tick.stopping => return Then::HoldBack,
         Revalidation::Holds => {
@@ -199,7 +193,7 @@ fn write_if_unchanged(
     wait(pass, finding, tick)
 }
 
-pub(super) fn why_abandoned(record: &FullRecord) -> Finding {
+pub(super) fn why_abandoned(record: &Record) -> Finding {
     if record.extension.partial.as_ref().is_some_and(|partial| partial.reverts) {
         let message =
             "the set was reverted, so the table has its old partitions; the candidate was not dropped";
@@ -223,7 +217,7 @@ pub(super) fn why_abandoned(record: &FullRecord) -> Finding {
     Rule::Q4.blocks(ErrorCode::OutcomeUnknown, message)
 }
 
-fn pause(pass: &Pass, slot: &FullSlot, batch: &Batch, rest_ms: u64) -> Then {
+fn pause(pass: &Pass, slot: &Slot, batch: &Batch, rest_ms: u64) -> Then {
     let mut members: Vec<_> = batch.statements.iter().map(|(member, _)| member).collect();
     members.dedup();
     let members: Vec<String> = members.iter().map(|it| slot.record.payload.inventory.name_of(it)).collect();
@@ -275,7 +269,7 @@ fn has_stopped(decided: &Step, given_up: bool) -> bool {
 }
 
 /// Each statement has a token of its own, and so a query id of its own.
-fn orders(record: &FullRecord, batch: &Batch, tick: &Tick) -> Option<Vec<LocalOrder>> {
+fn orders(record: &Record, batch: &Batch, tick: &Tick) -> Option<Vec<LocalOrder>> {
     let (operation, step) = (record.operation, batch.repair.steps.len());
     let numbered = batch.statements.iter().zip(0..);
     let orders = numbered.map(|((member, statement), number)| {

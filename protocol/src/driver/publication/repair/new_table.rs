@@ -11,12 +11,12 @@ use crate::driver::examination::writers;
 use crate::driver::ports::Beside;
 use crate::driver::publication::{Pass, PortAnswer, PortCall, Stage, Then, Tick};
 use crate::observation::members::MembersAnswer;
-use crate::record::FullSlot;
+use crate::record::Slot;
 use crate::types::rule::Rule;
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct NewTableCheck {
-    slot: FullSlot,
+    slot: Slot,
     /// What follows if the table is unchanged.
     write: Write,
     places: Vec<Place>,
@@ -28,13 +28,7 @@ pub(crate) struct NewTableCheck {
 }
 
 impl NewTableCheck {
-    pub(super) fn begin(
-        pass: &mut Pass,
-        slot: FullSlot,
-        places: Vec<Place>,
-        write: Write,
-        tick: &Tick,
-    ) -> Then {
+    pub(super) fn begin(pass: &mut Pass, slot: Slot, places: Vec<Place>, write: Write, tick: &Tick) -> Then {
         let (members, contents) = (MembersAnswer::default(), ContentAnswer::default());
         Self { slot, write, places, reads: 0, members, contents, activity: None }.read_on(pass, tick)
     }
@@ -68,7 +62,7 @@ impl NewTableCheck {
     }
 
     fn read_on(self, pass: &mut Pass, tick: &Tick) -> Then {
-        let (record, checks) = (&self.slot.record, &pass.terms.checks);
+        let (record, checks) = (&self.slot.record, &pass.intent.terms.checks);
         let call = match self.place() {
             // The writers are read before the first row count (N-2).
             Some(place) if self.reads < self.places.len() => {
@@ -94,7 +88,7 @@ impl NewTableCheck {
             // Replicas that serve different tables are worse than a race with the target's writers.
             against.into_iter().find(|its| !its.is_about(Rule::N3))
         });
-        new_table::judge(record, pass.intent.declared_internal_replication, &pass.terms, &self.members)
+        new_table::judge(record, pass.intent.declared_internal_replication, &pass.intent.terms, &self.members)
             .and(writer)
     }
 }
