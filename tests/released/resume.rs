@@ -72,12 +72,10 @@ async fn every_phase_is_finished_without_a_second_exchange() {
             usize::from(stored.dispatches.is_empty()),
             "{what}"
         );
-        // Only a new PREPARED, which follows RELEASED, moves a record to format 2.
-        let format = if phase == Phase::Released { 2 } else { 1 };
         for written in &state.rows[1..] {
             let Record { operation, payload, .. } = Record::decode(&written.row).unwrap();
             let kept = (operation, payload.plan_digest, payload.schema);
-            assert_eq!(kept, (slot.record.operation, stored.plan_digest, format), "{what}");
+            assert_eq!(kept, (slot.record.operation, stored.plan_digest, 2), "{what}");
         }
 
         let is_partial =

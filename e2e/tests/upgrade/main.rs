@@ -123,14 +123,13 @@ async fn assert_finished(env: &Environment, database: &str, left: &Slot) {
         assert_eq!(member.rows(&tables).await.unwrap(), [[TARGET, uuid]], "{database}");
         assert_eq!(member.ddl_executed().await.unwrap().iter().filter(executed).count(), 1, "{database}");
     }
-    // A released record is admitted anew, with the rebuilt candidate. Its format depends on whether the fence came first.
+    // A released record is admitted anew, with the rebuilt candidate.
     if left.phase != "RELEASED" {
-        assert_eq!(
-            (&now.payload["schema"], now.desired()),
-            (&json!(released_format()), left.desired()),
-            "{database}"
-        );
+        assert_eq!(now.desired(), left.desired(), "{database}");
     }
+    // Every write moves the record to format 2, and an operation that had completed needs none.
+    let format = if left.phase == "COMPLETED" { released_format() } else { 2 };
+    assert_eq!(now.payload["schema"], format, "{database}");
 }
 
 /// A new operation on a target with a released record writes format 2, and inherits the history.
@@ -150,7 +149,7 @@ async fn assert_released_operator_refuses(env: &mut Environment) {
     let before = env.slots().await.unwrap();
     env.clear_faults().await.unwrap();
     // This record is still in format 1, so only the binding row stands in the way.
-    let next = publish_next(env, "shop_sent", 2).await;
+    let next = publish_next(env, "shop_completed", 2).await;
     env.operator(0).unwrap().restart().await.unwrap();
     let refused = |cluster: &Value| {
         let ready = condition(cluster, "Ready").filter(|ready| ready["status"] == "False")?;
@@ -204,7 +203,7 @@ async fn todays_operator_finishes_what_the_release_left_in_each_phase() {
         assert_eq!(env.cluster.counts(database, TARGET).await.unwrap(), [3, 3], "{database}");
         assert_publishes_again(&env, database, 1).await;
     }
-    assert_publishes_again(&env, "shop_completed", 2).await;
+    assert_publishes_again(&env, "shop_sent", 2).await;
     check_one_shot(&env.records()).unwrap();
 
     if released_format() == 1 {

@@ -5,12 +5,12 @@ use crate::admission::{Admitted, Terms};
 use crate::authority::Now;
 use crate::observation::generation::GenerationIdentity;
 use crate::observation::inventory::Inventory;
-use crate::record::{Ending, Extension, MemberTables, Owner, Payload, Recent, Record, Slot};
+use crate::record::{Ending, Extension, MemberTables, Owner, Payload, Recent, Record, SCHEMA_VERSION, Slot};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::{FenceToken, Names, Random, RootId, RowExpectation, TableUuid, target_key};
-use crate::types::limits::{Deadlines, FENCED_NAMES_MAX};
+use crate::types::limits::{Deadlines, FENCED_NAMES_MAX, RECORD_V2_BYTES_MAX};
 use crate::types::phase::{Actor, Edge, Phase, edge};
 use crate::types::remedies;
 use crate::types::rule::Rule;
@@ -64,7 +64,7 @@ impl Intent {
         target_key(self.root, &self.names.cluster, &self.names.database, &self.names.target)
     }
 
-    /// PREPARED in this record format, for a free slot or over a final one (C-2, C-8, H-3).
+    /// PREPARED, for a free slot or over a final one (C-2, C-8, H-3).
     ///
     /// # Errors
     /// A finding of B-7 or C-9, or `INTERNAL_INVARIANT`.
@@ -72,7 +72,6 @@ impl Intent {
         &self,
         over: Option<&Slot>,
         admitted: Admitted,
-        format: u32,
         now: Now,
         random: &Random,
     ) -> Result<Record, Finding> {
@@ -100,7 +99,7 @@ impl Intent {
         let is_own = over.is_some_and(|slot| slot.record.operation == self.operation);
         self.check_direction(if is_own { &before } else { &[] }, &by_member)?;
         check_path(&before, &by_member)?;
-        let mut record = self.first_record(over, format, inventory, desired, now, random);
+        let mut record = self.first_record(over, inventory, desired, now, random);
         record.payload.row_count = row_count;
         let inherited =
             over.map(|slot| slot.record.inheritance(&record.payload.inventory)).unwrap_or_default();
@@ -109,10 +108,6 @@ impl Intent {
         record.extension =
             Extension { retention, database, checked, partial, others, loads, references, ..inherited };
         record.bind(by_member);
-        if !record.can_store() {
-            let message = "the operator has not yet upgraded the control table's binding row, which this publication needs; retrying";
-            return Err(Rule::O2.waits(ErrorCode::AuthorityUnavailable, message));
-        }
         check_size(&record)?;
         Ok(record)
     }
@@ -121,7 +116,6 @@ impl Intent {
     pub(super) fn first_record(
         &self,
         over: Option<&Slot>,
-        format: u32,
         inventory: Inventory,
         desired: GenerationIdentity,
         now: Now,
@@ -133,7 +127,7 @@ impl Intent {
             phase: Phase::Prepared,
             epoch: 0,
             payload: Payload {
-                schema: format,
+                schema: SCHEMA_VERSION,
                 owner: self.owner.clone(),
                 root: self.root,
                 names: self.names.clone(),
@@ -258,7 +252,7 @@ pub(crate) fn release(slot: &Slot, now: Now) -> Option<Record> {
 
 /// An operation takes the slot only if its record fits to the end (C-9).
 pub(crate) fn check_size(record: &Record) -> Result<(), Finding> {
-    let (bytes, limit) = (record.worst_case_bytes(), record.bytes_max());
+    let (bytes, limit) = (record.worst_case_bytes(), RECORD_V2_BYTES_MAX);
     if bytes > limit {
         let message = format!(
             "the Keeper record could grow to {bytes} bytes, {limit} allowed; use shorter host names or fewer replicas"

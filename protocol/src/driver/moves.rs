@@ -86,8 +86,8 @@ impl PlannedMove {
         let operation =
             Canonical::new("move/v1").bytes(last.key().bytes()).number(*version).bytes(&random.0).digest();
         let intent = intent.for_move(operation, self.generation.name.clone());
-        let Payload { schema, desired, .. } = &last.payload;
-        let first = intent.first_record(Some(&self.over), *schema, inventory, desired.clone(), now, random);
+        let first =
+            intent.first_record(Some(&self.over), inventory, last.payload.desired.clone(), now, random);
         let phase = if exists { Phase::Committed } else { Phase::Completed };
         let mut record = Record { phase, extension, ..first };
         record.bind(tables);

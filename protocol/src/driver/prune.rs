@@ -12,7 +12,7 @@ use super::verdict::{SlotName, agreed_row};
 use crate::admission::inventory;
 use crate::admission::leftover::{Leftover, Mention, kept};
 use crate::admission::preflight::{Subject, leftover as preflight};
-use crate::authority::control_table::{bound_to, record_format};
+use crate::authority::control_table::{behind_the_fence, bound_to};
 use crate::authority::{Now, Write};
 use crate::observation::database::{DatabaseAsk, LogEntries, is_replicated};
 use crate::observation::generation::GenerationIdentity;
@@ -99,10 +99,7 @@ impl<C: ControlTable, K: Catalog, E: Environment> Pruner<'_, C, K, E> {
         if over.as_ref().is_some_and(|slot| slot.record.generations().len() > RETAINED_MAX) {
             return Err(Rule::R5.waits(ErrorCode::AuthorityConflict, "a retained table must expire first"));
         }
-        if record_format(&read.facades) != v2::SCHEMA {
-            let message = "the operator has not yet upgraded the control table's binding row";
-            return Err(Rule::O2.waits(ErrorCode::AuthorityUnavailable, message));
-        }
+        behind_the_fence(&read.facades)?;
 
         let mut answer = self.catalog.members(&ask(names)).await;
         let cluster = inventory(&names.cluster, self.declared_internal_replication, &answer)?;
@@ -143,8 +140,7 @@ impl<C: ControlTable, K: Catalog, E: Environment> Pruner<'_, C, K, E> {
             placement.others_in(&cluster).lend_target(&names.target, &mut answer);
         }
         let (now, random) = (self.environment.now(), self.environment.random());
-        let mut last = over.clone().unwrap_or_else(|| without_history(&intent, &cluster, &any, &random));
-        last.record.payload.schema = v2::SCHEMA;
+        let last = over.clone().unwrap_or_else(|| without_history(&intent, &cluster, &any, &random));
         let generation = Retained {
             operation: Canonical::new("leftover/v1").bytes(any.digest().bytes()).digest(),
             name: names.candidate.clone(),
@@ -228,7 +224,7 @@ fn without_history(
 ) -> Slot {
     let intent = intent.for_move(intent.operation, intent.names.retired(random));
     let never = Now { boot_ms: 0, wall_ms: 0 };
-    let mut record = intent.first_record(None, v2::SCHEMA, inventory.clone(), table.clone(), never, random);
+    let mut record = intent.first_record(None, inventory.clone(), table.clone(), never, random);
     record.phase = Phase::Completed;
     Slot { record, version: 0 }
 }

@@ -102,8 +102,9 @@ impl Record {
         account_digest(&account(self), &self.extension)
     }
 
-    /// With the digest of its receipt: what every CAS writes.
+    /// What every CAS writes: the newest format (O-1), with the digest of its receipt.
     pub(crate) fn sealed(mut self) -> Self {
+        self.payload.schema = super::SCHEMA_VERSION;
         self.payload.receipt = Some(self.account_digest());
         self
     }

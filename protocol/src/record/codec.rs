@@ -1,5 +1,5 @@
 //! C-9: converts between a record and its row in the control table: canonical JSON, strict reading, bounded size.
-//! The layouts are in `v1.rs` and `v2.rs`. `payload.schema` says which one a record is written in.
+//! The layouts are in `v1.rs` and `v2.rs`. A record is read in either, and every write moves it to format 2.
 
 use super::retention::{is_candidate_name, is_generation_name};
 use super::{Extension, Payload, RawRow, Record, Slot, VersionedRow, v1, v2};
@@ -78,7 +78,7 @@ impl Slot {
 }
 
 impl Record {
-    /// The columns to write.
+    /// The columns of the row. A record that was read in format 1 keeps that until it is sealed for a write.
     pub fn encode(&self) -> RawRow {
         let payload = self.payload_text();
         RawRow {
@@ -94,7 +94,7 @@ impl Record {
 
     fn payload_text(&self) -> String {
         // A struct of strings, numbers and lists always serialises.
-        if self.payload.schema == v2::SCHEMA {
+        if self.payload.schema == v2::SCHEMA || !self.extension.is_empty() {
             serde_json::to_string(&v2::Stored::of(self.clone())).unwrap_or_default()
         } else {
             v1::write(&self.payload)

@@ -205,7 +205,7 @@ pub struct ErrorNote {
 /// What the record says of every operation.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Payload {
-    /// The stored format, from 1 to [`SCHEMA_VERSION`]. It is chosen when PREPARED is written, and later phases keep it.
+    /// The format that it was read in, from 1 to [`SCHEMA_VERSION`].
     pub schema: u32,
     /// Who asked.
     pub owner: Owner,

@@ -76,31 +76,16 @@ fn with_full_lists(payload: &Payload, operation: Digest) -> Payload {
 }
 
 impl Record {
-    /// Format 1 has no place for an extension.
-    pub(crate) fn can_store(&self) -> bool {
-        self.payload.schema == v2::SCHEMA || self.extension.is_empty()
-    }
-
-    /// The size limit of this record's format.
-    pub(crate) fn bytes_max(&self) -> usize {
-        if self.payload.schema == v2::SCHEMA { RECORD_V2_BYTES_MAX } else { RECORD_BYTES_MAX }
-    }
-
     pub(super) fn with_full_lists(&self) -> Self {
         Self { payload: with_full_lists(&self.payload, self.operation), ..self.clone() }
     }
 
-    /// C-9: the payload's size when every list is full, for admission. Format 2 comes close to `max_query_size`, so its
-    /// payload is measured as the SQL statement quotes it.
+    /// C-9: the payload's size when every list is full, for admission. It may come close to `max_query_size`, so it
+    /// is measured as the SQL statement quotes it.
     pub fn worst_case_bytes(&self) -> usize {
-        let full = self.with_full_lists();
+        let stored = v2::Stored::of(self.with_full_lists()).with_most_retained(&widest_name());
+        let room = self.extension.partial.as_ref().map_or(0, |partial| partial.room(&self.payload));
         // A struct of strings, numbers and lists always serialises.
-        if full.payload.schema == v2::SCHEMA {
-            let stored = v2::Stored::of(full).with_most_retained(&widest_name());
-            let room = self.extension.partial.as_ref().map_or(0, |partial| partial.room(&self.payload));
-            statement_bytes(&serde_json::to_string(&stored).unwrap_or_default()) + room
-        } else {
-            super::v1::write(&full.payload).len()
-        }
+        statement_bytes(&serde_json::to_string(&stored).unwrap_or_default()) + room
     }
 }

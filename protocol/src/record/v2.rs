@@ -168,7 +168,7 @@ impl Stored {
         });
         let retained = retained.collect();
         Self {
-            schema: payload.schema,
+            schema: SCHEMA,
             owner: payload.owner,
             root: payload.root,
             names: payload.names,

@@ -11,6 +11,7 @@ use crate::strategy::exchange::replica::{MemberState, observe};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
+use crate::types::limits::RECORD_V2_BYTES_MAX;
 use crate::types::rule::Rule;
 use std::collections::BTreeSet;
 
@@ -59,7 +60,7 @@ pub(super) fn rebound(afresh: &Inspection, wanted: &Digest) -> Result<Record, Fi
         .flat_map(|d| d.hosts.iter().flatten())
         .map(|host| host.len() + 3)
         .sum();
-    if next.worst_case_bytes() + host_bytes > next.bytes_max() {
+    if next.worst_case_bytes() + host_bytes > RECORD_V2_BYTES_MAX {
         return Err(refuse(
             Rule::C9,
             "with this set of replicas the Keeper record could exceed its size limit",

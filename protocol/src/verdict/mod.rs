@@ -119,9 +119,6 @@ pub fn judge(verdict: &Verdict, afresh: &Inspection, now: Now) -> Result<Record,
         return Err(refuse(Rule::H1, "this decision is not allowed in the operation's current phase"));
     }
     set::keep_held(record, &mut next)?;
-    if !next.can_store() {
-        return Err(cannot_store());
-    }
     Ok(noted(next, &verdict.uid, verdict.decision.as_str(), verdict.evidence, now))
 }
 
@@ -153,13 +150,6 @@ fn noted(mut next: Record, uid: &str, decision: &str, evidence: Digest, now: Now
     let surplus = next.payload.verdicts.len().saturating_sub(VERDICTS_MAX);
     next.payload.verdicts.drain(..surplus);
     next
-}
-
-fn cannot_store() -> Finding {
-    refuse(
-        Rule::O1,
-        "this Keeper record cannot hold tables that differ by replica; restore the same table on every replica",
-    )
 }
 
 fn refuse(rule: Rule, message: impl Into<String>) -> Finding {

@@ -174,12 +174,11 @@ fn full(members: u32) -> Record {
 #[test]
 fn the_worst_case_of_64_members_fits_and_bounds_a_full_record() {
     // A change of these changes which clusters are admitted.
-    for (format, members, bytes) in [(1, 2, 49_000), (1, 64, 64_610), (2, 2, 51_562), (2, 64, 67_916)] {
-        let worst = in_format(format, prepared(members, true)).worst_case_bytes();
-        let limit = if format == 1 { RECORD_BYTES_MAX } else { RECORD_V2_BYTES_MAX };
-        assert!(worst <= limit, "{members} members: {worst} bytes");
+    for (members, bytes) in [(2, 51_562), (64, 67_916)] {
+        let worst = prepared(members, true).worst_case_bytes();
+        assert!(worst <= RECORD_V2_BYTES_MAX, "{members} members: {worst} bytes");
         assert_eq!(worst, bytes, "{members} members");
-        let full = in_format(format, full(members)).encode().payload.len();
+        let full = full(members).encode().payload.len();
         assert!(full <= worst, "{members} members: {full} of {worst} bytes");
     }
 }
@@ -189,18 +188,12 @@ fn the_worst_case_of_64_members_fits_and_bounds_a_full_record() {
 fn what_could_outgrow_the_limit_is_refused_at_admission() {
     use publication_protocol::driver::Memory;
     use publication_protocol::types::code::ErrorCode;
-    for (format, repeats) in [(1, 10), (2, 120)] {
-        let world = crate::support::world::World::new(64, true);
-        world.lock().host_prefix = "a-very-long-host-name.".repeat(repeats);
-        world.lock().binding[0].row = crate::support::build::binding_in_format(format, 64).encode();
-        let report = crate::support::run::one(&world, &crate::support::build::intent(), Memory::default())
-            .expect("no crash");
-        assert_eq!(
-            (report.findings[0].code, report.findings[0].rule),
-            (ErrorCode::UnsupportedTopology, "C-9")
-        );
-        assert_eq!(world.counts().mutations, 0);
-    }
+    let world = crate::support::world::World::new(64, true);
+    world.lock().host_prefix = "a-very-long-host-name.".repeat(120);
+    let report = crate::support::run::one(&world, &crate::support::build::intent(), Memory::default())
+        .expect("no crash");
+    assert_eq!((report.findings[0].code, report.findings[0].rule), (ErrorCode::UnsupportedTopology, "C-9"));
+    assert_eq!(world.counts().mutations, 0);
 }
 
 // proves: C-9, D-6

@@ -181,12 +181,11 @@ fn the_fence_upgrades_only_an_older_row_of_the_same_binding() {
 
 // proves: O-1, O-2
 #[test]
-fn format_2_is_written_only_behind_the_fence() {
+fn an_operation_begins_only_behind_the_fence() {
     let world = unfenced_world();
-    assert_eq!(until_quiet(&world, &intent()).end, End::Succeeded);
-    assert_eq!(written_formats(&world), [1; 5]);
+    let report = one(&world, &intent(), Memory::default()).expect("no crash");
+    assert_eq!((report.end, report.findings[0].rule, world.counts().mutations), (End::Waiting, "O-2", 0));
 
-    let world = unfenced_world();
     fence(&world);
     assert_eq!(until_quiet(&world, &intent()).end, End::Succeeded);
     assert_eq!(written_formats(&world), [2; 5]);
@@ -194,14 +193,17 @@ fn format_2_is_written_only_behind_the_fence() {
 
 // proves: C-9, O-1
 #[test]
-fn an_operation_keeps_the_format_that_it_began_in() {
-    let world = unfenced_world();
+fn an_operation_that_began_in_format_1_ends_in_format_2() {
+    let world = World::new(2, true);
     world.lock().execution = Execution::Manual;
     let _ = one(&world, &intent(), Memory::default());
     assert_eq!(world.phase(), Some(Phase::InProgress));
-    fence(&world);
+    for stored in &mut world.lock().slot {
+        stored.row = in_format(1, Record::decode(&stored.row).expect("a record")).encode();
+    }
+    world.lock().binding[0].row = binding_in_format(1, 2).encode();
     world.lock().execution = Execution::AtOnce;
     world.lock().execute_all();
     assert_eq!(until_quiet(&world, &intent()).end, End::Succeeded);
-    assert_eq!(written_formats(&world), [1; 6]);
+    assert_eq!((written_formats(&world), world.publications()), (vec![1, 1, 1, 2, 2, 2], 1));
 }

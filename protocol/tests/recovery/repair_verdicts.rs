@@ -199,8 +199,9 @@ fn a_wait_that_the_process_has_served_is_not_served_again() {
 #[test]
 fn a_record_of_format_1_moves_to_format_2_when_it_is_repaired() {
     let world = World::new(2, true);
-    world.lock().binding[0].row = build::binding_in_format(1, 2).encode();
     let mut repairer = Repairer::half_swapped(&world);
+    let row = build::in_format(1, repairer.record()).encode();
+    world.lock().slot.last_mut().unwrap().row = row;
     assert_eq!(repairer.record().payload.schema, 1);
     repairer.order(Direction::Finish);
     assert_eq!(repairer.settle().report.end, End::Succeeded);

@@ -100,15 +100,6 @@ fn no_fault_at_any_call_swaps_twice_or_drops_wrongly() {
     }
 }
 
-// proves: P-3, O-2
-#[test]
-fn tables_that_differ_are_not_written_in_the_old_format() {
-    let world = sharded_world(TWO_BY_TWO, true);
-    world.lock().binding[0].row = binding_in_format(1, 4).encode();
-    let report = Operator::default().pass(&world, &intent()).report;
-    assert_eq!((report.end, report.findings[0].rule, world.counts().mutations), (End::Waiting, "O-2", 0));
-}
-
 // proves: P-2, P-3, D-1
 #[test]
 fn the_last_check_looks_at_every_member() {

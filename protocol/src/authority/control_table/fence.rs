@@ -6,8 +6,11 @@
 
 use super::{BINDING_SCHEMA, FacadeBinding, FacadeSeen};
 use crate::authority::Mutation;
-use crate::record::{RawRow, VersionedRow, v1, v2};
+use crate::record::{RawRow, VersionedRow};
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
+use crate::types::rule::Rule;
 
 impl FacadeBinding {
     /// Whether this is a binding row in the format that older operators refuse.
@@ -25,11 +28,15 @@ impl FacadeBinding {
     }
 }
 
-/// The record format of a new operation. A publication can be admitted before the first probe has ended, on the status that the
-/// older operator wrote. It then uses format 1, so that nothing is written in format 2 before the fence.
-pub(crate) fn record_format(seen: &[(ServerUuid, FacadeSeen)]) -> u32 {
+/// No operation begins before the fence is up. A publication can be admitted before the first probe has ended, on the status that
+/// an older operator wrote.
+pub(crate) fn behind_the_fence(seen: &[(ServerUuid, FacadeSeen)]) -> Result<(), Finding> {
     let is_fenced = |(_, seen): &(ServerUuid, FacadeSeen)| {
         seen.binding.as_ref().is_some_and(|binding| FacadeBinding::is_current_format(&binding.row))
     };
-    if !seen.is_empty() && seen.iter().all(is_fenced) { v2::SCHEMA } else { v1::SCHEMA }
+    if !seen.is_empty() && seen.iter().all(is_fenced) {
+        return Ok(());
+    }
+    let message = "the operator has not yet upgraded the control table's binding row; retrying";
+    Err(Rule::O2.waits(ErrorCode::AuthorityUnavailable, message))
 }

@@ -6,7 +6,7 @@ mod fence;
 mod seen;
 
 pub use bootstrap::{Bootstraps, bootstrap_operation, bootstraps, last_bootstrap, refused};
-pub(crate) use fence::record_format;
+pub(crate) use fence::behind_the_fence;
 pub use seen::{FacadeSeen, is_of_root, unbound};
 pub(crate) use seen::{bound_to, still_there, under_root};
 

@@ -321,7 +321,7 @@ fn refused(intent: &Intent, slot: Option<&Slot>, bound: Option<Admitted>) -> Opt
         // A slot that is taken over by C-11 is PREPARED; the next record is as long over a final one.
         Some(bound) => intent.check_slot(slot).err().or_else(|| {
             let over = slot.filter(|slot| slot.record.phase.is_final());
-            intent.prepare(over, bound, SCHEMA_VERSION, now, &random).err()
+            intent.prepare(over, bound, now, &random).err()
         }),
     }
 }

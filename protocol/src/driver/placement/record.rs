@@ -2,7 +2,7 @@
 
 use super::Request;
 use super::look::Held;
-use crate::authority::control_table::record_format;
+use crate::authority::control_table::behind_the_fence;
 use crate::authority::local::{LocalOrder, LocalPermit};
 use crate::authority::{Now, Unverified, Write};
 use crate::driver::cas;
@@ -129,19 +129,14 @@ impl Change {
         // A transition queues no statement, so its record stores no timeout.
         let deadlines = Deadlines { statement_timeout_ms: 0 };
         let intent = name.intent(owner.clone(), deadlines).for_move(self.operation, candidate);
-        let format = record_format(&held.facades);
-        let first = intent.first_record(last, format, survey.inventory.clone(), desired.clone(), now, random);
+        behind_the_fence(&held.facades)?;
+        let first = intent.first_record(last, survey.inventory.clone(), desired.clone(), now, random);
         let transition = Some(Box::new(self.transition.clone()));
         let references = last.map(|slot| slot.record.references_after()).unwrap_or_default();
         let spans = last.map(|slot| slot.record.spans()).unwrap_or_default();
         let loads = last.map(|slot| slot.record.extension.loads.clone()).unwrap_or_default();
         let extension = Extension { retained, transition, references, spans, loads, ..Extension::default() };
-        let record = Record { extension, ..first };
-        if !record.can_store() {
-            let message = "the operator has not yet upgraded the control table's binding row; retrying";
-            return Err(Rule::O2.waits(ErrorCode::AuthorityUnavailable, message));
-        }
-        Ok(record)
+        Ok(Record { extension, ..first })
     }
 }
 

@@ -18,6 +18,7 @@ use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::Action;
+use crate::types::limits::RECORD_V2_BYTES_MAX;
 use crate::types::limits::{REPAIR_ATTEMPTS_MAX, REPAIR_STEPS_MAX};
 use crate::types::phase::Phase;
 use crate::types::rule::Rule;
@@ -73,11 +74,9 @@ pub(crate) fn order(
     };
     let mut next = record.clone();
     next.extension.repair = Some(Box::new(repair));
-    // An operator that cannot read the repair must not go on with the operation (O-1).
-    next.payload.schema = SCHEMA_VERSION;
     next.payload.updated_ms = now.wall_ms;
     let bytes = next.worst_case_bytes() + STEPS_PER_ORDER * step_bytes_max(record);
-    if is_full || bytes > next.bytes_max() {
+    if is_full || bytes > RECORD_V2_BYTES_MAX {
         let message = "the Keeper record has no room for more repair steps; end the operation by hand";
         return Err(refuse(Rule::C9, message));
     }

@@ -6,7 +6,6 @@
 use super::Admission;
 use crate::admission::absence::{Absence, evidence};
 use crate::admission::{Admitted, retention};
-use crate::authority::control_table::record_format;
 use crate::authority::read::AuthorityRead;
 use crate::driver::examination::{Answer, Facts};
 use crate::driver::intent::check_size;
@@ -53,8 +52,7 @@ impl Excused {
             let message = "the replicas that respond have changed; retrying";
             return Err(Rule::B2.waits(ErrorCode::EndpointUnavailable, message));
         };
-        let format = record_format(&pass.facades);
-        let mut record = pass.intent.prepare(Some(over), admitted, format, tick.now, &tick.random)?;
+        let mut record = pass.intent.prepare(Some(over), admitted, tick.now, &tick.random)?;
         let absent = Absent { members: self.absence.members.clone(), verdict: self.verdict.clone() };
         record.extension.absent = Some(Box::new(absent));
         check_size(&record).map(|()| record)

@@ -3,7 +3,7 @@
 use super::{absence, moving};
 use crate::admission::Admitted;
 use crate::authority::Write;
-use crate::authority::control_table::record_format;
+use crate::authority::control_table::behind_the_fence;
 use crate::driver::examination::expired;
 use crate::driver::intent::release;
 use crate::driver::publication::dispatch::queue_check::QueueCheck;
@@ -24,13 +24,13 @@ pub(crate) fn take(pass: &mut Pass, slot: Option<&Slot>, admitted: Admitted, tic
     } else if let Some(then) = moving::to_candidate_name(pass, slot) {
         return then;
     } else {
-        let format = record_format(&pass.facades);
-        pass.intent.prepare(slot, admitted, format, tick.now, &tick.random).and_then(|mut record| {
+        pass.intent.prepare(slot, admitted, tick.now, &tick.random).and_then(|mut record| {
             let rebuilt = pass.intent.terms.rebuild.as_ref().and_then(|gate| gate.sealed().ok());
             record.extension.rebuild = rebuilt.map(Box::new);
             pass.set.enlist(record)
         })
     };
+    let record = record.and_then(|record| behind_the_fence(&pass.facades).map(|()| record));
     record.map_or_else(Then::from, |record| write(pass, slot, record.into(), tick))
 }
 

@@ -117,10 +117,6 @@ impl InSet {
             record.payload.owner.created_ms = 0;
         }
         record.extension.set = Some(Box::new(membership.at_most(tables)));
-        if !record.can_store() {
-            let message = "the operator has not yet upgraded the control table's binding row, which a set needs; retrying";
-            return Err(Rule::O2.waits(ErrorCode::AuthorityUnavailable, message));
-        }
         check_size(&record)?;
         record.extension.set = Some(Box::new(membership.clone()));
         Ok(record)
