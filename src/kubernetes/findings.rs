@@ -1,7 +1,7 @@
 //! Findings as one text: what is found on several members names all of them, within a bound.
 
-use super::conditions::joined;
-use crate::api::{ClusterPublicationStatus, Outcome};
+use super::conditions::{cut, joined};
+use crate::api::{ClusterPublicationStatus, ErrorStatus, MESSAGE_BYTES_MAX, Outcome};
 use publication_protocol::driver::End;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::finding::Finding;
@@ -42,9 +42,33 @@ pub(crate) fn remedy(findings: &[Finding], bytes_max: usize) -> Option<String> {
     Some(text)
 }
 
+/// A finding as `status.error`, with its message and its remedy cut to fit.
+pub(crate) fn error_status(finding: &Finding) -> ErrorStatus {
+    ErrorStatus {
+        code: finding.code.as_str().to_owned(),
+        rule: Some(finding.rule.to_owned()),
+        message: cut(&finding.message, MESSAGE_BYTES_MAX),
+        remedy: finding.remedy.map(|remedy| cut(remedy, MESSAGE_BYTES_MAX)),
+        cause: finding.cause.map(|cause| <&str>::from(cause).to_owned()),
+        risks: finding.risks.iter().map(ToString::to_string).collect(),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use publication_protocol::observation::failure::ReadFailure;
+    use publication_protocol::observation::unread::read_failures;
+    use publication_protocol::types::risk::Risk;
+
+    #[test]
+    fn a_status_has_the_cause_and_the_risks_as_fields() {
+        let mut finding = read_failures(&[("h1:8443".into(), ReadFailure::KeeperUnavailable)]).unwrap();
+        finding.risks.extend([Risk::LostHistory, Risk::LostInserts]);
+        let error = error_status(&finding);
+        assert_eq!(error.cause.as_deref(), Some("KeeperOutage"));
+        assert_eq!(error.risks, ["LostInserts", "LostHistory"]);
+    }
 
     fn on(member: u32) -> Finding {
         let message = format!("candidate: orders__pub_1 is missing on h{member}:9000 (replica {member})");
@@ -88,7 +112,7 @@ mod tests {
     // proves: F-3
     #[test]
     fn that_something_stops_is_news_though_its_reason_is_not() {
-        let error = crate::api::ErrorStatus { code: "OUTCOME_UNKNOWN".into(), ..Default::default() };
+        let error = ErrorStatus { code: "OUTCOME_UNKNOWN".into(), ..Default::default() };
         let says =
             |outcome| ClusterPublicationStatus { outcome, error: Some(error.clone()), ..Default::default() };
         let is_said = |outcome, end| is_said(&says(outcome), ErrorCode::OutcomeUnknown, end);

@@ -99,7 +99,7 @@ fn report(seen: Seen, wanted: &Wanted, shards: &Shards) -> Report {
     let mut add = |finding: &Finding| {
         // H-2: who could not be read is said below, with the member that it is.
         let unseen = finding.is_about(Rule::H2) && finding.code != ErrorCode::IdentityDrift;
-        let goes_on = finding.cause() == Some(FindingCause::AlreadyRunning);
+        let goes_on = finding.cause == Some(FindingCause::AlreadyRunning);
         if unseen || (goes_on && stopped.is_some()) || resolved.contains(finding) {
             return;
         }

@@ -67,7 +67,7 @@ fn check_note(finding: &Finding) -> Note {
             Note::plain(Level::Wait, Rule::R2.id(), "the tables changed while the checks ran".to_owned())
         }
         // What the caller may not read, the operator may.
-        _ => Note::of(finding, finding.cause() == Some(FindingCause::CheckUserUnreadable)),
+        _ => Note::of(finding, finding.cause == Some(FindingCause::CheckUserUnreadable)),
     }
 }
 

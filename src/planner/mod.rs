@@ -48,6 +48,7 @@ pub(crate) struct ReportedFinding {
     pub(crate) rule: String,
     pub(crate) message: String,
     pub(crate) remedy: Option<String>,
+    pub(crate) cause: Option<String>,
 }
 
 impl ReportedFinding {

@@ -59,6 +59,9 @@ pub struct Note {
     /// What a person does.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub remedy: Option<String>,
+    /// As in `status.error`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cause: Option<&'static str>,
 }
 
 impl Note {
@@ -74,13 +77,14 @@ impl Note {
         Self {
             code: Some(finding.code.as_str()),
             remedy: Some(remedy),
+            cause: finding.cause.map(Into::into),
             ..Self::plain(level, finding.rule, finding.message.clone())
         }
     }
 
     /// What has no public code.
     pub fn plain(level: Level, rule: &'static str, message: String) -> Self {
-        Self { level, check: None, code: None, rule, members: Vec::new(), message, remedy: None }
+        Self { level, check: None, code: None, rule, members: Vec::new(), message, remedy: None, cause: None }
     }
 
     /// An older entry of the queue: nothing is wrong with a publication that waits behind it.

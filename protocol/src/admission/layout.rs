@@ -3,6 +3,7 @@
 use super::Terms;
 use crate::observation::generation::{GenerationIdentity, Part};
 use crate::observation::inventory::{Inventory, Member};
+use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::remedies;
@@ -111,11 +112,11 @@ impl<'a> Layout<'a> {
             if two_paths { "the shard has two Keeper paths; " } else { "" },
             self.who_has_what(&self.held().filter(concerned).collect::<Vec<_>>(), first, in_one_shard)
         );
-        let remedy = match self.side {
-            Side::Target => remedies::TARGET_DIFFERS,
-            Side::Candidate => remedies::CANDIDATE_DIFFERS,
-        };
-        Some(Rule::B7.blocks(self.side.code(), message).remedied(remedy))
+        let finding = Rule::B7.blocks(self.side.code(), message);
+        Some(match self.side {
+            Side::Target => finding.because(FindingCause::TargetDiffers),
+            Side::Candidate => finding.remedied(remedies::CANDIDATE_DIFFERS),
+        })
     }
 
     /// K27: what differs, and who has which, for a person who has to put it right. Texts of definitions are not shown.

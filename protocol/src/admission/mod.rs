@@ -31,6 +31,7 @@ use crate::observation::inventory::{Inventory, InventoryError, Member, MemberVie
 use crate::observation::members::{MemberAnswer, MembersAnswer};
 use crate::observation::no_generation::no_generation;
 use crate::record::{Checked, MemberTables};
+use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::{Names, RowExpectation};
@@ -288,10 +289,7 @@ impl<'a> Judge<'a> {
     ) -> Option<Layout<'a>> {
         let (field, code, target) = (side.field(), side.code(), side == Side::Target);
         let is_on_some = facts.iter().any(|(_, fact)| fact.identity().is_some());
-        let if_missing = match side {
-            Side::Target => Some(remedies::TARGET_MISSING),
-            Side::Candidate => is_on_some.then_some(remedies::CANDIDATE_ON_SOME),
-        };
+        let if_missing = target.then_some(remedies::TARGET_MISSING);
         for (member, fact) in facts {
             let (found, remedy) = match fact {
                 TableFact::Generation { .. } => continue,
@@ -301,7 +299,9 @@ impl<'a> Judge<'a> {
             let message = format!("{field}: {name} {found} on {member}");
             let distributed = target && matches!(fact, TableFact::Other(other) if other.is_distributed());
             let rule = if distributed { Rule::P4 } else { Rule::B7 };
-            self.findings.push(rule.blocks(code, message).remedied(remedy));
+            let is_on_others = !target && is_on_some && **fact == TableFact::Absent;
+            let cause = is_on_others.then_some(FindingCause::CandidateOnSomeReplicas);
+            self.findings.push(rule.blocks(code, message).remedied(remedy).because(cause));
         }
         let identities = facts.iter().map(|&(_, fact)| fact.identity()).collect::<Option<_>>()?;
         let layout = Layout { side, name, inventory: self.inventory, identities };

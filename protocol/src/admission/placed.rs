@@ -163,7 +163,7 @@ impl Located {
     pub(crate) fn resolves(&self, finding: &Finding) -> bool {
         !self.surplus.is_empty()
             && finding.code == ErrorCode::CandidateInvalid
-            && finding.cause() == Some(FindingCause::ExtraReplica)
+            && finding.cause == Some(FindingCause::ExtraReplica)
     }
 
     /// What `plan` says about the transition that comes before the publication, if one does.

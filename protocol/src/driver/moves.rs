@@ -7,7 +7,7 @@ use crate::observation::database::ReplicatedDatabase;
 use crate::observation::generation::{GenerationIdentity, TableFact};
 use crate::observation::inventory::{Inventory, Member};
 use crate::observation::members::MembersAnswer;
-use crate::record::{Destination, Extension, MemberTables, Move, Payload, Record, Retained, Slot};
+use crate::record::{Destination, Extension, MemberTables, Move, Record, Retained, Slot};
 use crate::strategy;
 use crate::strategy::exchange::classify::Classification;
 use crate::types::canonical::Canonical;

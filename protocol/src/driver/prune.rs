@@ -18,7 +18,7 @@ use crate::observation::database::{DatabaseAsk, LogEntries, is_replicated};
 use crate::observation::generation::GenerationIdentity;
 use crate::observation::inventory::{Inventory, Member};
 use crate::observation::members::{MembersAsk, Scope};
-use crate::record::{Destination, Owner, Retained, Slot, v2};
+use crate::record::{Destination, Owner, Retained, Slot};
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;

@@ -1,6 +1,7 @@
 //! What is said of reads that failed: codes and kinds, never bytes of an answer.
 
 use crate::observation::failure::{ReadFailure, Silence};
+use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::remedies;
@@ -23,7 +24,7 @@ pub fn read_failures(failures: &[(String, ReadFailure)]) -> Option<Finding> {
     findings.sort_by_key(|finding| Reverse(finding.severity));
     let messages: Vec<&str> = findings.iter().map(|finding| finding.message.as_str()).collect();
     let (message, first) = (messages.join("; "), findings.first()?);
-    Some(Finding { remedy: first.remedy, ..Finding::new(first.severity, first.code, first.rule, message) })
+    Some(Finding::new(first.severity, first.code, first.rule, message).retelling(first))
 }
 
 fn some_of(mut members: Vec<&str>) -> String {
@@ -127,14 +128,14 @@ pub fn read_failure(endpoint: &str, failure: ReadFailure) -> Finding {
     };
     let field = if failure.is_silence() { "endpoint " } else { "" };
     let finding = Finding::new(severity, code, rule.id(), format!("{field}{endpoint}: {what}"));
-    Finding { remedy: remedy(failure), ..finding }
+    let cause = (failure == ReadFailure::KeeperUnavailable).then_some(FindingCause::KeeperOutage);
+    finding.remedied(remedy(failure)).because(cause)
 }
 
 fn remedy(failure: ReadFailure) -> Option<&'static str> {
     match failure {
         ReadFailure::BetweenMembers => Some(remedies::BETWEEN_MEMBERS),
         ReadFailure::Forbidden => Some(remedies::PROFILE),
-        ReadFailure::KeeperUnavailable => Some(remedies::KEEPER_OUTAGE),
         ReadFailure::SETTINGS_DROPPED => None,
         ReadFailure::Lacks(_) => Some(remedies::SERVER_LACKS),
         _ => None,

@@ -6,8 +6,6 @@
 //! `tests/layers.rs` checks.
 #![allow(missing_docs)]
 
-pub mod risk;
-
 pub mod table;
 
 pub mod candidate;

@@ -7,7 +7,7 @@ use crate::types::canonical::Digest;
 use crate::types::identity::{Action, CorrelationToken, Random};
 use crate::types::limits::{
     CLEANUP_EPOCHS_MAX, ENTRY_BYTES_MAX, ESCAPED_NAME_BYTES_MAX, FENCED_NAMES_MAX, RECENT_OPERATIONS_MAX,
-    RECENT_RECEIPTS_MAX, RECORD_BYTES_MAX, RECORD_V2_BYTES_MAX, VERDICTS_MAX,
+    RECENT_RECEIPTS_MAX, VERDICTS_MAX,
 };
 
 pub(super) fn statement_bytes(payload: &str) -> usize {

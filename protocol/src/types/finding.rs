@@ -1,7 +1,10 @@
 //! What stands against an operation, as a person is told it.
 
+use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
+use crate::types::risk::Risk;
 use crate::types::text::printable;
+use std::collections::BTreeSet;
 
 /// Longest message of a finding; what a status shows of it is shorter.
 const MESSAGE_BYTES_MAX: usize = 4_096;
@@ -30,17 +33,39 @@ pub struct Finding {
     pub message: String,
     /// What a person does, where the page of the code does not say it of this; see [`crate::types::remedies`].
     pub remedy: Option<&'static str>,
+    /// What it is about, where its code and its rule do not say.
+    pub cause: Option<FindingCause>,
+    /// The risks that the author can accept in order to get past it.
+    pub risks: BTreeSet<Risk>,
 }
 
 impl Finding {
     /// Messages hold names that servers gave, and a name can be anything: they are kept in one bounded, printable line.
     pub fn new(severity: Severity, code: ErrorCode, rule: &'static str, message: impl Into<String>) -> Self {
-        Self { severity, code, rule, message: printable(&message.into(), MESSAGE_BYTES_MAX), remedy: None }
+        let message = printable(&message.into(), MESSAGE_BYTES_MAX);
+        Self { severity, code, rule, message, remedy: None, cause: None, risks: BTreeSet::new() }
     }
 
-    /// With what a person does about it.
+    /// With what a person does about it. That replaces a cause, and the cause's remedy.
     pub fn remedied(self, remedy: impl Into<Option<&'static str>>) -> Self {
-        Self { remedy: remedy.into(), ..self }
+        Self { remedy: remedy.into(), cause: None, ..self }
+    }
+
+    /// With a cause and its remedy. Without a cause it stays as it is.
+    pub(crate) fn because(self, cause: impl Into<Option<FindingCause>>) -> Self {
+        let Some(cause) = cause.into() else { return self };
+        Self { remedy: Some(cause.remedy()), cause: Some(cause), ..self }
+    }
+
+    /// With a risk that its message or its remedy offers.
+    pub(crate) fn unless_accepted(mut self, risk: impl Into<Option<Risk>>) -> Self {
+        self.risks.extend(risk.into());
+        self
+    }
+
+    /// With the remedy, the cause and the risks of the finding that it retells.
+    pub(crate) fn retelling(self, other: &Self) -> Self {
+        Self { remedy: other.remedy, cause: other.cause, risks: other.risks.clone(), ..self }
     }
 
     /// A finding that somebody must act on.

@@ -9,6 +9,7 @@ pub mod identity;
 pub mod limits;
 pub mod phase;
 pub mod remedies;
+pub mod risk;
 pub mod rule;
 #[doc(hidden)]
 pub mod server_error;

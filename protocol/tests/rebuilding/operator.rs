@@ -11,9 +11,9 @@ use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::ports::{ControlTable, Environment};
 use publication_protocol::driver::rebuild::{Memory, Readiness, Report, Request, Wish, pass};
 use publication_protocol::driver::{End, ObjectState, Report as Published, Tracker, publisher};
-use publication_protocol::rebuild::risk::Risk;
 use publication_protocol::record::rebuild::rebuild_key;
 use publication_protocol::types::code::ErrorCode;
+use publication_protocol::types::risk::Risk;
 use publication_protocol::types::rule::Rule;
 use std::collections::BTreeSet;
 use std::pin::Pin;
@@ -127,10 +127,7 @@ impl Objects {
         self.has_published = matches!(report.end, End::Succeeded | End::Failed);
         self.readiness = Some(match error {
             Some(why) if report.end == End::Failed => Readiness::Failed(why),
-            error => Readiness::of(
-                error.as_ref().and_then(publication_protocol::types::finding::Finding::cause),
-                error,
-            ),
+            error => Readiness::of(error.as_ref().and_then(|it| it.cause), error),
         });
     }
 }

@@ -1,7 +1,7 @@
 //! P-3: each member's own tables in the record, in classification, in verdicts and in receipts.
 #![allow(clippy::unwrap_used, clippy::panic)]
 
-use crate::support::build::{CANDIDATE, DEADLINES, NEW, OLD, TARGET, binding_in_format, intent, now, server};
+use crate::support::build::{CANDIDATE, DEADLINES, NEW, OLD, TARGET, intent, now, server};
 use crate::support::ports::Worker;
 use crate::support::run::{Operator, until_quiet};
 use crate::support::shards::{TWO_BY_TWO, alter, sharded, sharded_world};

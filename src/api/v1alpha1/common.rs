@@ -46,4 +46,12 @@ pub struct ErrorStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 256))]
     pub remedy: Option<String>,
+    /// Tells apart errors that share a code and a rule, such as `ExtraReplica` or `PauseTooShort`. Most errors have none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 64))]
+    pub cause: Option<String>,
+    /// The risks that the message or the remedy offers for `spec.accept` of a TableRebuild that has not ended.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 32), inner(length(max = 64)))]
+    pub risks: Vec<String>,
 }

@@ -4,7 +4,7 @@ use super::Args;
 use super::follow::follow;
 use super::start::start;
 use super::subject::{Subject, command};
-use crate::api::{RebuildRisk, TableRebuild};
+use crate::api::TableRebuild;
 use crate::cli::exit::{NOT_FINISHED, REFUSED};
 use crate::cli::failure::Stop;
 use crate::cli::output::{Format, note, screen, tell};
@@ -14,7 +14,6 @@ use crate::cli::target::{has_ended, qualified, reference};
 use crate::cli::{clusters, confirm};
 use publication_protocol::rebuild::variants::replicate::separate::{Reason, Separate};
 use std::io::stderr;
-use strum::VariantNames;
 
 /// No command can replicate such tables, so they are only named.
 const STAYING: [Reason; 2] = [Reason::Refreshed, Reason::Engine];
@@ -44,7 +43,7 @@ pub(super) async fn replicate(mut args: Args) -> Result<u8, Stop> {
         match object(&subject).await {
             Err(Stop::Refused(why)) => {
                 note(&why);
-                remaining.push(command_after(&why, &subject));
+                remaining.push(command_after(&subject));
             }
             previewed => ready.extend(previewed?.map(|_| args.target.clone())),
         }
@@ -68,7 +67,7 @@ pub(super) async fn replicate(mut args: Args) -> Result<u8, Stop> {
             Ok(_) => remaining.push(command("replicate", &subject.table, kube.namespace())),
             Err(Stop::Refused(why)) => {
                 note(&why);
-                remaining.push(command_after(&why, &subject));
+                remaining.push(command_after(&subject));
             }
             Err(stop) => return Err(stop),
         }
@@ -123,9 +122,9 @@ async fn consent() -> Result<(), Stop> {
     consent.map_err(|why| Stop::Refused(format!("{why}. Nothing was rebuilt")))
 }
 
-/// Gives the command to print for a refused table, with the risks that the refusal names. The released status has those only as text.
-fn command_after(why: &str, subject: &Subject<'_>) -> String {
-    let named = RebuildRisk::VARIANTS.iter().filter(|risk| why.contains(&format!("{risk} to spec.accept")));
+/// Gives the command to print for a refused table, with the risks that the refusal names.
+fn command_after(subject: &Subject<'_>) -> String {
+    let named = subject.offered_risks.get().into_iter().flatten();
     let options = String::from_iter(named.map(|risk| format!(" --accept {risk}")));
     command("replicate", &subject.table, subject.kube.namespace()) + &options
 }

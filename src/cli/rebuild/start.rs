@@ -210,6 +210,9 @@ async fn checked(subject: &Subject<'_>, object: &TableRebuild) -> Result<TableRe
                 return Ok(status.clone());
             }
             Some(status) if status.outcome.is_some() => {
+                subject
+                    .offered_risks
+                    .get_or_init(|| status.error.iter().flat_map(|it| it.risks.clone()).collect());
                 let writers =
                     String::from_iter(status.writers.iter().map(|writer| format!("\nWriter: {writer}")));
                 let copies = String::from_iter(status.copies.iter().map(|copy| format!("\nCopy on {copy}")));

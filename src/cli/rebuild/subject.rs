@@ -14,6 +14,7 @@ use kube::api::{ListParams, Patch, PatchParams};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::io::IsTerminal;
+use std::sync::OnceLock;
 use tokio::signal::unix::SignalKind;
 
 /// The table that the command works on. Every step of the command gets it.
@@ -26,6 +27,8 @@ pub(super) struct Subject<'a> {
     /// All rebuilds of the namespace.
     pub rebuilds: Vec<TableRebuild>,
     pub publications: Vec<ExtendedPublication>,
+    /// The risks in `status.error`, once the operator has refused the rebuild.
+    pub offered_risks: OnceLock<Vec<String>>,
 }
 
 impl<'a> Subject<'a> {
@@ -50,7 +53,7 @@ impl<'a> Subject<'a> {
         let latest = table.latest_rebuild(&rebuilds).cloned();
         // A terminal that closes at the question means no. Without a terminal, `nohup` keeps its effect.
         kube.catch_signals(std::io::stdin().is_terminal().then(SignalKind::hangup))?;
-        Ok(Self { args, kube, table, latest, rebuilds, publications })
+        Ok(Self { args, kube, table, latest, rebuilds, publications, offered_risks: OnceLock::new() })
     }
 
     /// Reads the object again, and gives None if it is gone.

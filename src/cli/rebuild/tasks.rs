@@ -79,7 +79,8 @@ impl Task {
         let has_terms = args.has_change() || args.dry_run || args.approval.is_some() || args.retain.is_some();
         self.imply(&mut args, !controls);
         let checks = args.validated_checks()?;
-        let Subject { kube, table, latest, rebuilds, publications, .. } = Subject::find(&args).await?;
+        let Subject { kube, table, latest, rebuilds, publications, offered_risks, .. } =
+            Subject::find(&args).await?;
         let (kind, name, namespace) = (self.name(), table.name(), kube.namespace());
         match &latest {
             // A pause must end whatever has caused it.
@@ -100,8 +101,12 @@ impl Task {
             _ => {}
         }
         // The command that has started the rebuild may be repeated with its limits, and must then wait for the outcome too.
-        act(&Subject { args: &args, kube, table, latest, rebuilds, publications }, checks, !args.suspend)
-            .await
+        act(
+            &Subject { args: &args, kube, table, latest, rebuilds, publications, offered_risks },
+            checks,
+            !args.suspend,
+        )
+        .await
     }
 
     fn imply(self, args: &mut Args, starts: bool) {

@@ -110,6 +110,8 @@ impl Submission<'_> {
             rule: Some(block.rule.clone()),
             message: format!("{} ({})", block.message, block.rule),
             remedy: block.remedy.clone(),
+            cause: block.cause.clone(),
+            risks: Vec::new(),
         };
         let mut conditions = Conditions::new(&[], None, kube_now());
         if let Some(code) = pages::find(&error.code) {
@@ -139,5 +141,5 @@ fn blocks_after(answer: &Answer, adjustments: &[Adjustment]) -> Vec<ReportedFind
 /// Servers cause these findings while they join or leave.
 fn is_change_of_cluster(finding: &ReportedFinding) -> bool {
     finding.is(ErrorCode::IncompleteInventory)
-        || finding.remedy.as_deref().and_then(FindingCause::of_remedy) == Some(FindingCause::ExtraReplica)
+        || finding.cause.as_deref() == Some(FindingCause::ExtraReplica.into())
 }

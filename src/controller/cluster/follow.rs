@@ -47,7 +47,7 @@ pub(super) async fn after_bootstrap(
     ctx: &Context,
 ) -> Following {
     let has_changed =
-        finding.as_ref().is_some_and(|finding| finding.cause() == Some(FindingCause::ReplicasChanged));
+        finding.as_ref().is_some_and(|finding| finding.cause == Some(FindingCause::ReplicasChanged));
     let follows = cluster.object.follows_membership() && !ctx.shared.stop.is_set();
     let Some(root) = progress.root.filter(|_| follows && (has_changed || finding.is_none())) else {
         return Following { finding, warning: None };
@@ -162,7 +162,7 @@ impl Follower<'_> {
         done: Result<bool, Finding>,
     ) -> Result<(), Finding> {
         let named = |why: Finding| {
-            let is_denied = why.cause() == Some(FindingCause::MissingGrant);
+            let is_denied = why.cause == Some(FindingCause::MissingGrant);
             let remedy = if is_denied { "; run what `publication-operator grants` prints there" } else { "" };
             Finding { message: format!("{database}.{target}: {}{remedy}", why.message), ..why }
         };

@@ -4,8 +4,8 @@ use crate::api::{
     ConditionType, ErrorStatus, MESSAGE_BYTES_MAX, Reason, TablePlacement, TablePlacementStatus, Word,
     is_true,
 };
-use crate::kubernetes::conditions::{Conditions, cut, joined};
-use crate::kubernetes::findings::{remedy, told};
+use crate::kubernetes::conditions::{Conditions, joined};
+use crate::kubernetes::findings::{error_status, remedy, told};
 use crate::kubernetes::room::Room;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use publication_protocol::driver::placement::{Outcome, State, View};
@@ -43,10 +43,8 @@ pub(in crate::controller) fn project(
     status.observed_generation = generation;
     status.transition = outcome.open.or(old.transition).or(Some(false));
     status.error = first.map(|finding| ErrorStatus {
-        code: finding.code.as_str().to_owned(),
-        rule: Some(finding.rule.to_owned()),
-        message: cut(&finding.message, MESSAGE_BYTES_MAX),
         remedy: remedy(&outcome.findings, MESSAGE_BYTES_MAX),
+        ..error_status(finding)
     });
     let (reason, message): (Reason, String) =
         match (told(&outcome.findings, Room::FULL.condition), outcome.state) {

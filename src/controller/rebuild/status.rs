@@ -2,12 +2,13 @@
 
 use super::{progress, ready};
 use crate::api::{
-    ConditionType, ErrorStatus, MESSAGE_BYTES_MAX, Outcome, REBUILD_CHANGE_BYTES_MAX, REBUILD_CHANGES_MAX,
+    ConditionType, MESSAGE_BYTES_MAX, Outcome, REBUILD_CHANGE_BYTES_MAX, REBUILD_CHANGES_MAX,
     REBUILD_COPIES_MAX, REBUILD_WRITERS_MAX, RebuildComparison, RebuildPhase, TableRebuild,
     TableRebuildStatus,
 };
 use crate::clickhouse::rebuild::late_rows as late_rows_query;
 use crate::kubernetes::conditions::{Conditions, cut};
+use crate::kubernetes::findings::error_status;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 use publication_protocol::driver::rebuild::{Report, View, ignored_replicate};
@@ -159,12 +160,7 @@ pub(in crate::controller) fn project(
         Some(_) if has_ended => Some(Outcome::Failed),
         Some(why) => (why.severity == Severity::Block).then_some(Outcome::Blocked),
     };
-    status.error = why.as_ref().map(|why| ErrorStatus {
-        code: why.code.as_str().to_owned(),
-        rule: Some(why.rule.to_owned()),
-        message: cut(&why.message, MESSAGE_BYTES_MAX),
-        remedy: why.remedy.map(|remedy| cut(remedy, MESSAGE_BYTES_MAX)),
-    });
+    status.error = why.as_ref().map(error_status);
     status.error_details =
         why.as_ref().map(|it| it.message.clone()).filter(|it| it.len() > MESSAGE_BYTES_MAX);
     progress::update(&mut status, view, object.spec.suspend);

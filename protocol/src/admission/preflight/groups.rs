@@ -4,6 +4,7 @@ use super::MemberFacts;
 use crate::admission::layout::{Side, whole};
 use crate::observation::generation::GenerationIdentity;
 use crate::observation::inventory::{Inventory, Member};
+use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::Names;
@@ -64,8 +65,11 @@ fn replica_set((side, name): (Side, &str), whole: &str, members: &Members<'_>) -
             members.len(),
         );
         let missing = strangers.is_empty() && set.total < members.len() as u64;
-        let remedy = if missing { remedies::NOT_STARTED } else { remedies::EXTRA_REPLICA };
-        findings.push(Rule::B7.blocks(side.code(), message).remedied(remedy));
+        let finding = Rule::B7.blocks(side.code(), message);
+        findings.push(match missing {
+            true => finding.remedied(remedies::NOT_STARTED),
+            false => finding.because(FindingCause::ExtraReplica),
+        });
     }
     findings
 }

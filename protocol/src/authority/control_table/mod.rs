@@ -13,6 +13,7 @@ pub(crate) use seen::{bound_to, still_there, under_root};
 use crate::observation::inventory::Inventory;
 use crate::record::{RawRow, RecordError};
 use crate::types::canonical::Digest;
+use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::{RootId, ServerUuid};
@@ -243,11 +244,10 @@ impl FacadeBinding {
                 "members: the control table is bound to other servers, and to none of these. A clone needs a control table of its own. Apply a Rebound verdict only if the cluster has moved and its old servers are gone, see docs/operations/restores.md".into(),
                 Some(remedies::CLONE),
             ),
-            Ok(_) => block(
-                ErrorCode::IncompleteInventory,
-                "members: the control table is bound to other servers. If a replica was replaced or added, apply a Rebound verdict, see docs/operations/recovery.md".into(),
-                Some(remedies::REBOUND),
-            ),
+            Ok(_) => {
+                let message = "members: the control table is bound to other servers. If a replica was replaced or added, apply a Rebound verdict, see docs/operations/recovery.md";
+                Err(Rule::B5.blocks(ErrorCode::IncompleteInventory, message).because(FindingCause::ReplicasChanged))
+            }
             Err(error) => block(
                 ErrorCode::AuthorityMalformed,
                 format!("the control table's binding row (target_key {BINDING_KEY}): {error}; the operator never overwrites it, see docs/operations/recovery.md"),

@@ -91,5 +91,5 @@ impl Progress {
 
 /// The finding says that a server answers but cannot reach Keeper.
 pub fn is_keeper_outage(finding: &Finding) -> bool {
-    finding.cause() == Some(FindingCause::KeeperOutage)
+    finding.cause == Some(FindingCause::KeeperOutage)
 }

@@ -10,7 +10,7 @@ use crate::driver::record_read::read_record;
 use crate::driver::recreated::earlier_operation;
 use crate::observation::members::{MemberAnswer, MembersAnswer, MembersAsk, Scope};
 use crate::observation::unread::read_failures;
-use crate::record::{Ending, Owner, SCHEMA_VERSION, Slot};
+use crate::record::{Ending, Owner, Slot};
 use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -249,7 +249,7 @@ pub(crate) fn drifted(slot: &Slot, answer: &MembersAnswer) -> Option<Finding> {
                 "{}; so the operator cannot confirm that every replica still serves the published table",
                 unread.message
             );
-            Finding::new(unread.severity, unread.code, Rule::H2.id(), message).remedied(unread.remedy)
+            Finding::new(unread.severity, unread.code, Rule::H2.id(), message).retelling(&unread)
         });
     }
     let message = format!("target: {target} is no longer the table that this operation published");

@@ -17,6 +17,7 @@ use crate::observation::unread::read_failures;
 use crate::record::rebuild::Rebuild;
 use crate::types::cause::FindingCause;
 use crate::types::finding::Finding;
+use crate::types::risk::Risk;
 use crate::types::rule::Rule;
 
 pub(super) const SLOW_SCAN: &str = "scanning the keys of new rows; if that lasts, raise maxPauseSeconds, or add UncheckedKeys to spec.accept";
@@ -42,14 +43,17 @@ impl Rehearsal {
             .max((2 * self.round_ms.saturating_sub(self.scan_ms), "copying and checking the newest rows"))
             .max((2 * self.seal_ms, "waiting for the replicas"));
         let seconds = needed_ms.div_ceil(1_000);
-        let message = if 2 * self.scan_ms > slowest_ms {
+        let is_scan = 2 * self.scan_ms > slowest_ms;
+        let message = if is_scan {
             format!("the switch needs a pause of {seconds} s, mostly for {SLOW_SCAN}")
         } else {
             format!(
                 "the switch needs a pause of {seconds} s, mostly for {slowest}; if that lasts, raise maxPauseSeconds"
             )
         };
-        Err(waits(Rule::Y4, message).because(FindingCause::PauseTooShort))
+        Err(waits(Rule::Y4, message)
+            .because(FindingCause::PauseTooShort)
+            .unless_accepted(is_scan.then_some(Risk::UncheckedKeys)))
     }
 }
 
@@ -115,6 +119,7 @@ mod tests {
             let why =
                 Rehearsal { round_ms: 6_000, scan_ms, ..Rehearsal::default() }.fits(10_000).unwrap_err();
             assert_eq!(why.message.contains("UncheckedKeys"), is_offered, "{}", why.message);
+            assert_eq!(why.risks.contains(&Risk::UncheckedKeys), is_offered);
             assert!(why.message.contains("a pause of 12 s"), "{}", why.message);
         }
     }

@@ -7,12 +7,12 @@ use super::journal::Journal;
 use super::port::Statements;
 use super::request::Request;
 use super::stop::{Step, Stop};
-use crate::rebuild::risk::Risk;
 use crate::record::VersionedRow;
 use crate::record::rebuild::{Ending, Rebuild, rebuild_key};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
+use crate::types::risk::Risk;
 use crate::types::rule::Rule;
 use serde::{Deserialize, Serialize};
 

@@ -4,7 +4,6 @@ use super::stop::waits;
 use crate::admission::preflight::rights::DatabaseScope;
 use crate::rebuild::candidate::redesign::Redesign;
 use crate::rebuild::method::Terms;
-use crate::rebuild::risk::Risk;
 use crate::record::Owner;
 use crate::record::rebuild::Flow;
 use crate::sql::parse::TableName;
@@ -13,6 +12,7 @@ use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::{Names, RootId};
+use crate::types::risk::Risk;
 use crate::types::rule::Rule;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -26,6 +26,7 @@ use crate::sql::parse::TableName;
 use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
+use crate::types::risk::Risk;
 use crate::types::rule::Rule;
 
 /// After so many pauses without a switch, the rebuild is blocked until its spec changes.
@@ -99,7 +100,7 @@ impl Steps {
     pub(super) fn retrying(&self) -> Option<Finding> {
         let last = &self.backoff.as_ref()?.why;
         let message = format!("retrying: the last pause ended without a switch, because {}", last.message);
-        Some(Finding { remedy: last.remedy, ..waits(Rule::Y7, message) })
+        Some(waits(Rule::Y7, message).retelling(last))
     }
 
     /// What the status says if nothing else explains why no pause begins.
@@ -327,6 +328,7 @@ impl Steps {
                 let doing = if switch.copy.scanner.is_in_skippable_scan { SLOW_SCAN } else { switch.doing };
                 waits(Rule::Y4, format!("maxPauseSeconds ran out while {doing}"))
                     .because(FindingCause::PauseTooShort)
+                    .unless_accepted(switch.copy.scanner.is_in_skippable_scan.then_some(Risk::UncheckedKeys))
             }
         };
         Err(why.into())

@@ -171,8 +171,8 @@ fn unreadable(subject: &str, failure: ReadFailure) -> Finding {
         "{subject} is Replicated, and no statement is sent while its log cannot be read; {}",
         cause.message
     );
-    let remedy = if failure == ReadFailure::AccessDenied { Some(ZOOKEEPER_GRANT) } else { cause.remedy };
-    Rule::N7.waits(cause.code, message).remedied(remedy)
+    let finding = Rule::N7.waits(cause.code, message).retelling(&cause);
+    if failure == ReadFailure::AccessDenied { finding.remedied(ZOOKEEPER_GRANT) } else { finding }
 }
 
 /// `replica 'r1' of shard '01'`.

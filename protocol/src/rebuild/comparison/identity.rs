@@ -13,6 +13,7 @@ use crate::sql::data_type::type_holds;
 use crate::sql::quoting::identifier;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
+use crate::types::risk::Risk;
 use crate::types::rule::Rule;
 
 /// The date functions whose result stays the same if their argument gets a wider type, such as DateTime64 for DateTime.
@@ -108,7 +109,17 @@ impl Scan {
             Self::Reordered { .. } => format!("the new version column would keep another row of a key than the target does; if that is meant, {accept}"),
         };
         let listing = listing.map(|query| format!(". This lists the keys: {query}")).unwrap_or_default();
-        Rule::Y11.blocks(ErrorCode::RowCountMismatch, format!("candidate: on {server}, {why}{listing}"))
+        let is_offered = match self {
+            Self::Unordered { .. } | Self::Hidden { .. } | Self::Reordered { .. } => true,
+            Self::Unchained { values, .. } => !values.is_empty(),
+            Self::Joined { .. } => pools_rows || mapping.new.sign().is_none(),
+            Self::Tied { .. } | Self::Overflows { .. } | Self::Split { .. } | Self::Uncancelled { .. } => {
+                false
+            }
+        };
+        Rule::Y11
+            .blocks(ErrorCode::RowCountMismatch, format!("candidate: on {server}, {why}{listing}"))
+            .unless_accepted(is_offered.then_some(Risk::Deduplication))
     }
 }
 

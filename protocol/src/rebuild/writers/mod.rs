@@ -15,10 +15,10 @@ use crate::admission::preflight::rights::DatabaseScope;
 use crate::admission::preflight::versions::line;
 use crate::observation::rebuild::{Table, TableSnapshot};
 use crate::rebuild::candidate::mapping::Mapping;
-use crate::rebuild::risk::Risk;
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
+use crate::types::risk::Risk;
 use crate::types::rule::Rule;
 use crate::types::text::printable;
 use inserts::{Insert, forwarded_misfit};
@@ -106,7 +106,12 @@ pub(crate) fn unaccepted(
     effects.iter().find_map(|Effect { risk, text, could_wait, .. }| {
         let risk = risk.filter(|risk| !accepted.contains(risk))?;
         let message = format!("writers: {text}; change that, or add {risk} to spec.accept");
-        Some(Rule::Y9.blocks(ErrorCode::DependentsPresent, message).remedied(offer.filter(|_| *could_wait)))
+        Some(
+            Rule::Y9
+                .blocks(ErrorCode::DependentsPresent, message)
+                .unless_accepted(risk)
+                .remedied(offer.filter(|_| *could_wait)),
+        )
     })
 }
 
@@ -199,7 +204,7 @@ impl<'a> Inflow<'a> {
         let message = format!(
             "backfill: {user} has inserted into {database}.{table} directly, and no view gives those rows"
         );
-        Some(Rule::Y13.blocks(ErrorCode::RowCountMismatch, message).remedied(
+        Some(Rule::Y13.blocks(ErrorCode::RowCountMismatch, message).unless_accepted(Risk::LostHistory).remedied(
             "To keep them, list their partitions in spec.backfill.keepPartitions. To drop them, add LostHistory to spec.accept.",
         ))
     }

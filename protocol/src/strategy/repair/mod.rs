@@ -13,7 +13,7 @@ pub(crate) use turn::{Batch, Turn, next, rehearse};
 use super::decision::Evidence;
 use super::dispatches::absorb;
 use crate::authority::Now;
-use crate::record::{Direction, Orderer, Record, Repair, SCHEMA_VERSION};
+use crate::record::{Direction, Orderer, Record, Repair};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;

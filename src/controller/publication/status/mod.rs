@@ -15,7 +15,7 @@ use crate::api::{
     WaitedForStatus, Word, phase_name,
 };
 use crate::kubernetes::conditions::cut;
-use crate::kubernetes::findings::{remedy, told};
+use crate::kubernetes::findings::{error_status, remedy, told};
 use crate::kubernetes::room::{Room, fitted};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use publication_protocol::admission::checks::Audit;
@@ -215,12 +215,12 @@ fn outcome(end: End) -> Option<Outcome> {
 }
 
 fn error(findings: &[Finding]) -> Option<ErrorStatus> {
-    let rule = findings.first()?.rule;
-    let suffix = format!(" ({rule})");
-    let (code, text) = told(findings, MESSAGE_BYTES_MAX - suffix.len())?;
+    let first = findings.first()?;
+    let suffix = format!(" ({})", first.rule);
+    let (_, text) = told(findings, MESSAGE_BYTES_MAX - suffix.len())?;
     let message = format!("{}{suffix}", cut(&text, MESSAGE_BYTES_MAX - suffix.len()));
     let remedy = remedy(findings, MESSAGE_BYTES_MAX);
-    Some(ErrorStatus { code: code.as_str().to_owned(), rule: Some(rule.to_owned()), message, remedy })
+    Some(ErrorStatus { message, remedy, ..error_status(first) })
 }
 
 fn waited_for(what: &WaitedFor) -> WaitedForStatus {

@@ -12,7 +12,7 @@ use publication_protocol::types::identity::ServerUuid;
 /// What an unknown or blocked class rests on, else why the statement does not progress, or what a rebuild must do first.
 pub(crate) fn cause(report: &Report) -> Option<&'static str> {
     let of_rebuild =
-        || report.findings.first()?.cause().filter(|it| FindingCause::IN_STATUS.contains(it)).map(Into::into);
+        || report.findings.first()?.cause.filter(|it| FindingCause::IN_STATUS.contains(it)).map(Into::into);
     let stuck = stuck_cause(report).map(StuckCause::as_str);
     report.class.and_then(Classification::cause).or(stuck).or_else(of_rebuild)
 }

@@ -90,6 +90,6 @@ pub(super) fn queue_unreadable(record: &Record, failure: ReadFailure) -> Finding
         Rule::N7.waits(ErrorCode::CapabilityMissing, message).remedied(UNPARSABLE_ENTRY)
     } else {
         let cause = read_failure(&format!("in cluster {}", record.payload.names.cluster), failure);
-        Rule::N7.waits(cause.code, format!("{waits}; {}", cause.message)).remedied(cause.remedy)
+        Rule::N7.waits(cause.code, format!("{waits}; {}", cause.message)).retelling(&cause)
     }
 }

@@ -7,7 +7,6 @@ use crate::strategy::exchange::classify::{Cause, Classification};
 use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
-use crate::types::remedies::{CANDIDATE_ON_SOME, TARGET_DIFFERS};
 use crate::types::rule::Rule;
 
 const CHANGE_AGAIN_MS: u64 = 5_000;
@@ -94,7 +93,7 @@ impl Conclusion {
             _ if finding.is_about(Rule::X2) || finding.is_about(Rule::V3) => false,
             ErrorCode::IncompleteInventory => true,
             ErrorCode::AuthorityUnavailable => finding.is_about(Rule::B5),
-            _ => is_drift || finding.cause() == Some(FindingCause::ExtraReplica),
+            _ => is_drift || finding.cause == Some(FindingCause::ExtraReplica),
         };
         self.is_blocked_only_by(is_change)
     }
@@ -112,8 +111,9 @@ impl Conclusion {
         let is_of_tables =
             |finding: &Finding| [Rule::B3, Rule::B7, Rule::P3].iter().any(|it| finding.is_about(*it));
         // the operator gives a new server the candidate, and replaces its outdated target.
-        let will_be_supplied =
-            |finding: &Finding| matches!(finding.remedy, Some(CANDIDATE_ON_SOME | TARGET_DIFFERS));
+        let will_be_supplied = |finding: &Finding| {
+            matches!(finding.cause, Some(FindingCause::CandidateOnSomeReplicas | FindingCause::TargetDiffers))
+        };
         if self.sees_change_of_cluster()
             || (object.has_new_server && self.is_blocked_only_by(will_be_supplied))
         {

@@ -7,8 +7,8 @@ use crate::driver::rebuild::port::{Rows, Sought, Statements};
 use crate::driver::rebuild::stop::{Step, Stop};
 use crate::observation::parts::Ends;
 use crate::rebuild::chunks::chunk::{ByShard, Chunk, Limit};
-use crate::rebuild::risk::Risk;
 use crate::record::rebuild::{Group, Stage};
+use crate::types::risk::Risk;
 
 /// If a row's TTL ended this long ago, the row has expired in every time zone.
 const LONG_EXPIRED_SECONDS: u64 = 2 * 86_400;

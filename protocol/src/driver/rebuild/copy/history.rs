@@ -22,6 +22,7 @@ use crate::rebuild::method::history::Loss;
 use crate::record::rebuild::Stage;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
+use crate::types::risk::Risk;
 use crate::types::rule::Rule;
 use crate::types::server_error::{ACCESS_DENIED, AUTHENTICATION_FAILED};
 use std::collections::{BTreeMap, BTreeSet};
@@ -63,7 +64,7 @@ impl Comparison {
             Vec::from_iter(self.causes.iter().map(String::as_str)).join(" and "),
             Vec::from_iter(self.lost.iter().map(String::as_str)).join(",")
         );
-        Err(Rule::Y13.blocks(ErrorCode::RowCountMismatch, message).remedied(if self.reach == Reach::Denied {
+        Err(Rule::Y13.blocks(ErrorCode::RowCountMismatch, message).unless_accepted(Risk::LostHistory).remedied(if self.reach == Reach::Denied {
             "If the source was rebalanced, run what `grants --rebalance` prints and start again, so that moved keys are found. Otherwise list these partitions in spec.backfill.keepPartitions, or add LostHistory to spec.accept."
         } else {
             "To keep their present rows, list them in spec.backfill.keepPartitions. If the views are right, add LostHistory to spec.accept."

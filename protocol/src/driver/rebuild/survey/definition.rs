@@ -9,12 +9,12 @@ use crate::rebuild::candidate::mapping::Mapping;
 use crate::rebuild::candidate::redesign::difference::{alter_instead, difference};
 use crate::rebuild::candidate::redesign::ttl::expires_sooner;
 use crate::rebuild::candidate::redesign::{on_every_server, shape_of};
-use crate::rebuild::risk::Risk;
 use crate::sql::engine::Engine;
 use crate::sql::lexer::has_name;
 use crate::sql::quoting::identifier;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
+use crate::types::risk::Risk;
 use crate::types::rule::Rule;
 use std::collections::BTreeSet;
 
@@ -33,7 +33,7 @@ pub(super) fn check_ttl(request: &Request, mapping: &Mapping) -> Result<(), Find
         return Ok(());
     }
     let message = "definition: its TTL may delete rows that the target keeps; add LostHistory to spec.accept if you mean that";
-    Err(Rule::Y16.blocks(ErrorCode::RowCountMismatch, message))
+    Err(Rule::Y16.blocks(ErrorCode::RowCountMismatch, message).unless_accepted(Risk::LostHistory))
 }
 
 /// A Distributed table that has a new UUID column as String must change after the switch. If it changed first, ClickHouse would refuse its
@@ -69,7 +69,7 @@ pub(super) fn check_distributed(scene: &Scene<'_, impl Process>) -> Result<Optio
          (3) After the switch: {afterwards}",
         Vec::from_iter(columns).join(", ")
     );
-    Err(Rule::Y9.blocks(ErrorCode::DependentsPresent, message))
+    Err(Rule::Y9.blocks(ErrorCode::DependentsPresent, message).unless_accepted(Risk::ChangedColumns))
 }
 
 fn after_the_switch(above: &Table, column: &str, cluster: &str) -> String {

@@ -8,9 +8,9 @@ use crate::driver::rebuild::request::Request;
 use crate::driver::rebuild::stop::waits;
 use crate::rebuild::changes::expiry::keeps_longer;
 use crate::rebuild::method::Method;
-use crate::rebuild::risk::Risk;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
+use crate::types::risk::Risk;
 use crate::types::rule::Rule;
 use futures_util::future::try_join_all;
 use std::collections::BTreeSet;
@@ -62,7 +62,9 @@ impl KeptRows {
             "target: {rows} rows are past its TTL, but their parts keep them under an earlier TTL, and the new table would delete them; \
              keep them with a TTL that covers the oldest, or {to_drop_them}"
         );
-        Err(Rule::Y15.blocks(ErrorCode::RowCountMismatch, message))
+        Err(Rule::Y15
+            .blocks(ErrorCode::RowCountMismatch, message)
+            .unless_accepted((!is_filtered).then_some(Risk::LostHistory)))
     }
 
     fn has_its_parts(&self, copiers: &[Pair<'_>]) -> bool {

@@ -8,9 +8,9 @@ use crate::rebuild::candidate::filter::{invalid, unsteady};
 use crate::rebuild::chunks::chunk::Chunk;
 use crate::rebuild::method::Method;
 use crate::rebuild::method::input::Input;
-use crate::rebuild::risk::Risk;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
+use crate::types::risk::Risk;
 use crate::types::rule::Rule;
 use crate::types::server_error::{ACCESS_DENIED, QueryError};
 
@@ -23,7 +23,7 @@ pub(super) fn check_risk(request: &Request) -> Result<(), Finding> {
         return Ok(());
     }
     let message = "where: the rows that do not match are lost when the old table expires; add LostHistory to spec.accept if you mean that";
-    Err(Rule::Y18.blocks(ErrorCode::RowCountMismatch, message))
+    Err(Rule::Y18.blocks(ErrorCode::RowCountMismatch, message).unless_accepted(Risk::LostHistory))
 }
 
 /// It fails unless the condition is deterministic, and matches a row if there is any.

@@ -25,7 +25,6 @@ use crate::rebuild::method::history::History;
 use crate::rebuild::method::input::{Input, Recomputation};
 use crate::rebuild::method::sharding::Sharding;
 use crate::rebuild::method::{Method, check_engines};
-use crate::rebuild::risk::Risk;
 use crate::rebuild::table::column::Column;
 use crate::rebuild::table::expression::{bare, is_steady, reads};
 use crate::rebuild::table::query::{self, Query};
@@ -37,6 +36,7 @@ use crate::sql::varying::is_clock;
 use crate::sql::walk;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
+use crate::types::risk::Risk;
 use crate::types::rule::Rule;
 use grouping::Grouping;
 use history::depends_on_the_split;
@@ -81,7 +81,9 @@ pub(crate) fn all_at_once(mut refusals: Vec<Finding>) -> Result<(), Finding> {
         .zip(&refusals)
         .map(|(at, it): (usize, _)| format!(" ({at}) {}", it.message.trim_start_matches("backfill: ")));
     let message = format!("backfill: refused for {} reasons:{}", refusals.len(), String::from_iter(each));
-    Err(Finding::block(first.code, first.rule, message).remedied(refusals.iter().find_map(|it| it.remedy)))
+    let all =
+        Finding::block(first.code, first.rule, message).remedied(refusals.iter().find_map(|it| it.remedy));
+    Err(Finding { risks: refusals.iter().flat_map(|it| it.risks.clone()).collect(), ..all })
 }
 
 /// Refuses a view for what the text of its query shows, such as a table function. Call this before any server runs the query.
@@ -158,23 +160,25 @@ impl Backfill<'_> {
 
     fn check_tables(&mut self, method: &Method, views: &[Method]) {
         let new = &method.mapping.new;
-        let mut refuse = |why: &str| self.refusals.push(Rule::Y12.blocks(ErrorCode::CandidateInvalid, why));
+        let invalid = |why: &str| Rule::Y12.blocks(ErrorCode::CandidateInvalid, why);
         if new.sign().is_some() {
-            refuse(
+            self.refusals.push(invalid(
                 "backfill: the target collapses rows in the order of their inserts, which the source has not kept; give the new table a ReplacingMergeTree with a version (--engine)",
-            );
+            ));
         }
         let is_last = |it: &&Column| new.combines(it) && it.data_type.contains("(anyLast");
         if let Some(Column { name, .. }) = new.columns.iter().find(is_last)
             && !self.accepted.contains(&Risk::Deduplication)
         {
-            refuse(&format!(
+            let message = format!(
                 "backfill: column {name} keeps the last inserted value, and the source has not kept that order; use argMax, or add Deduplication to spec.accept"
-            ));
+            );
+            self.refusals.push(invalid(&message).unless_accepted(Risk::Deduplication));
         }
         if self.kept.is_empty() {
             return;
         }
+        let mut refuse = |why: &str| self.refusals.push(invalid(why));
         if !method.keeps_partitions() || method.scans.iter().any(|it| !matches!(it, Scan::Overflows { .. })) {
             refuse(
                 "backfill.keepPartitions: the candidate has another partition key, or could merge other rows; change the keys in a separate rebuild",
@@ -196,7 +200,7 @@ impl Backfill<'_> {
     /// Refuses the view unless this risk is accepted.
     fn risks(&mut self, view: &TableName, risk: Risk, why: &str) {
         if !self.accepted.contains(&risk) {
-            let refusal = refused(view, format!("{why}, or add {risk} to spec.accept"));
+            let refusal = refused(view, format!("{why}, or add {risk} to spec.accept")).unless_accepted(risk);
             self.refusals.push(refusal.remedied((risk == Risk::LostHistory).then_some(ALSO_UNGUARDED)));
         }
     }

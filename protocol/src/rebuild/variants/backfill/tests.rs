@@ -112,6 +112,7 @@ fn a_view_needs_exactly_the_risks_of_its_shape() {
         let endings = Vec::from_iter(found.iter().map(|it| it.message.rsplit(", or ").next().unwrap()));
         let wanted = Vec::from_iter(risks.iter().map(|risk| format!("add {risk} to spec.accept")));
         assert_eq!(endings, wanted, "{source} into {target:?}: {text}");
+        assert!(found.iter().flat_map(|it| &it.risks).eq(risks), "{text}");
     }
 }
 

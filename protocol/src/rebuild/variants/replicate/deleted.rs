@@ -7,6 +7,7 @@ use crate::rebuild::changes::replay::MUTATIONS_KEPT;
 use crate::rebuild::table::side::Side;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
+use crate::types::risk::Risk;
 use crate::types::rule::Rule;
 
 /// A dropped partition, a TRUNCATE, or a DELETE from before a restore leaves no trace.
@@ -26,7 +27,7 @@ pub(crate) fn check(server: &str, table: &Side, parts: &Parts, finished: &[Mutat
     let message = format!(
         "target: the copies share keys, and the one on {server} {why}, so the others may bring deleted rows back; once those are gone from all, add RepeatedRows to spec.accept"
     );
-    Err(Rule::Y21.blocks(ErrorCode::RowCountMismatch, message).remedied(
+    Err(Rule::Y21.blocks(ErrorCode::RowCountMismatch, message).unless_accepted(Risk::RepeatedRows).remedied(
         "DELETE on the other copies the rows that are not to come back. If a copy has nothing but a restored backup, empty it instead with ALTER TABLE … DROP PARTITION ALL, which needs no risk.",
     ))
 }

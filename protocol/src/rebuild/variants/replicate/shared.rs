@@ -12,6 +12,7 @@ use crate::sql::data_type::Type;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
+use crate::types::risk::Risk;
 use crate::types::rule::Rule;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -165,15 +166,15 @@ pub(crate) fn check_overlaps(
         _ if accepts_repeats => Ok(()),
         Sameness::Totals { .. } => Err(refused(
             "the copies' totals will be added up, and merges hide whether they have counted the same rows; if each row was inserted on one replica only, add RepeatedRows to spec.accept",
-        )
+        ).unless_accepted(Risk::RepeatedRows)
         .remedied("If the source of a materialized view still has the history, a backfill afterwards computes the totals anew.")),
         Sameness::Columns(_) if shared > 0 && family == Family::Replacing => Err(refused(&format!(
             "{shared} of {sampled} sampled rows are on another copy too, and will not merge if each server has filled their key itself; if their keys are equal, or both may stay, add RepeatedRows to spec.accept"
-        ))
+        )).unless_accepted(Risk::RepeatedRows)
         .remedied(KEEP_ONE)),
         Sameness::Columns(_) if shared > 0 => Err(refused(&format!(
             "{shared} of {sampled} sampled rows are on another copy too, and the new table would have them once for each; if that is meant, add RepeatedRows to spec.accept"
-        ))
+        )).unless_accepted(Risk::RepeatedRows)
         .remedied(KEEP_ONE)),
         Sameness::Columns(_) | Sameness::Key(_) => Ok(()),
     }

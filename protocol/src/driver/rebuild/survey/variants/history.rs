@@ -14,6 +14,7 @@ use crate::rebuild::method::Method;
 use crate::rebuild::method::history::History;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
+use crate::types::risk::Risk;
 use crate::types::rule::Rule;
 
 const KEEP_TOO: &str =
@@ -67,7 +68,10 @@ pub(in crate::driver::rebuild::survey) async fn check_history(
                 source.name.table,
                 history.uncompared.join(", ")
             );
-            let why = Rule::Y13.blocks(ErrorCode::RowCountMismatch, message).remedied(KEEP_TOO);
+            let why = Rule::Y13
+                .blocks(ErrorCode::RowCountMismatch, message)
+                .unless_accepted(Risk::LostHistory)
+                .remedied(KEEP_TOO);
             return if history.has_sum { Ok(direct_insert.or(Some(why))) } else { Err(why) };
         }
     }
@@ -85,5 +89,5 @@ pub(super) async fn try_comparison(reader: &Reader<'_, impl Rows>) -> Result<(),
     let message = format!(
         "backfill: the candidate cannot be compared with the target ({error}); keep the types of its keys and totals, or add LostHistory to spec.accept"
     );
-    Err(Rule::Y13.blocks(ErrorCode::RowCountMismatch, message))
+    Err(Rule::Y13.blocks(ErrorCode::RowCountMismatch, message).unless_accepted(Risk::LostHistory))
 }

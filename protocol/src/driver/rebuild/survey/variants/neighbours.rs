@@ -6,10 +6,10 @@ use crate::driver::rebuild::survey::scene::{Scene, listed};
 use crate::observation::rebuild::{Both, SnapshotRequest, Table};
 use crate::rebuild::method::sharding::{Neighbours, Sharding};
 use crate::rebuild::method::{Method, Terms};
-use crate::rebuild::risk::Risk;
 use crate::rebuild::table::side::{Family, Side, Structure};
 use crate::sql::parse::TableName;
 use crate::types::finding::Finding;
+use crate::types::risk::Risk;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The status has room for 16 warnings.

@@ -7,7 +7,6 @@ use crate::driver::rebuild::port::{ChecksumOf, Description, Queries, Rows, Table
 use crate::driver::rebuild::reader::{NOT_DETERMINISTIC, Reader};
 use crate::driver::rebuild::survey::scene::Scene;
 use crate::rebuild::method::Method;
-use crate::rebuild::risk::Risk;
 use crate::rebuild::space::storage::Storage;
 use crate::rebuild::variants::rebalance::refused;
 use crate::record::rebuild::StoredSharding;
@@ -15,6 +14,7 @@ use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
+use crate::types::risk::Risk;
 use crate::types::rule::Rule;
 use crate::types::server_error::QueryError;
 use std::collections::BTreeMap;
@@ -39,7 +39,9 @@ pub(super) async fn extend(
     }
     if !request.accepted.contains(&Risk::MixedReads) {
         let message = format!("rebalance: {MIXED_READS}; add MixedReads to spec.accept");
-        return Err(Rule::Y14.blocks(ErrorCode::DependentsPresent, message));
+        return Err(Rule::Y14
+            .blocks(ErrorCode::DependentsPresent, message)
+            .unless_accepted(Risk::MixedReads));
     }
     sharding.share_out(storage, &Vec::from_iter(copiers.iter().map(|it| &it.server.uuid)));
     let design = scene.digest_of(&sharding)?;

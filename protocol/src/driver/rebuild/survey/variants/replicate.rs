@@ -13,7 +13,6 @@ use crate::observation::rebuild::{SnapshotRequest, TableSnapshot};
 use crate::rebuild::method::Method;
 use crate::rebuild::method::copies::Copies;
 use crate::rebuild::method::input::Input;
-use crate::rebuild::risk::Risk;
 use crate::rebuild::space::storage::Storage;
 use crate::rebuild::table::side::Family;
 use crate::rebuild::variants::replicate::definition::{self, check_candidate};
@@ -26,6 +25,7 @@ use crate::rebuild::variants::replicate::shared::{self, Overlap, Probe};
 use crate::types::canonical::Digest;
 use crate::types::finding::Finding;
 use crate::types::identity::{Names, ServerUuid};
+use crate::types::risk::Risk;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A sample holds for this many times as long as it took, so that sampling is a small part of the work on any table.

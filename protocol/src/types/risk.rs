@@ -1,7 +1,7 @@
 //! The risks that an author can list in `spec.accept`.
 
 /// A possible harm that blocks a rebuild, unless the author lists it in `spec.accept`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::Display)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, strum::Display)]
 pub enum Risk {
     /// An insert is refused during the pause, but its client gets no error, so the rows are lost.
     LostInserts,
