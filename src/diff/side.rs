@@ -161,6 +161,37 @@ impl Side<'_> {
         })
     }
 
+    /// A view is read on the server of the URL, where it shows only one shard of a local table. So each shard must `count` the same.
+    pub(super) async fn check_shards_agree(&self, count: Select) -> Result<()> {
+        let Cluster { name, servers, silent, settings, .. } = &*self.cluster;
+        let shards = servers.iter().map(|it| it.shard).chain(silent.iter().map(|it| it.shard));
+        let shards = BTreeSet::from_iter(shards).len();
+        let Some(name) = name.as_ref().filter(|_| self.table.may_read_local_tables && shards > 1) else {
+            return Ok(());
+        };
+        let sql = format!(
+            "SELECT * FROM cluster({}, view({})) SETTINGS {settings}",
+            literal(name),
+            self.sql_on(&self.servers, count)
+        );
+        let (shown, mut totals) = (self.table.shown(), Vec::new());
+        let add = |words: &[u64]| {
+            totals.push(words[1..].to_vec());
+            Ok(())
+        };
+        let unread = format!(
+            "cannot tell whether {shown} shows the rows of all shards. Create it on every server, or compare only this server with --local"
+        );
+        self.read_words(&sql, 3, add).await.map_err(|error| error.within(&unread))?;
+        if totals.len() == shards && totals.iter().all(|it| *it == totals[0]) {
+            return Ok(());
+        }
+        Err(Refused(format!(
+            "{shown} has other rows on each shard, so no server shows all of them. Let it read Distributed tables, or compare each shard with --local. \
+             If its rows are changing, select those that no longer do with --where"
+        )))
+    }
+
     async fn stored_rows(&self) -> Result<BTreeMap<u64, u64>> {
         #[derive(Deserialize)]
         struct Stored {
@@ -225,18 +256,20 @@ impl Side<'_> {
         select: Select,
         mut take: impl FnMut(T),
     ) -> Result<()> {
-        let mut rest = Vec::new();
+        let (mut rest, mut count) = (Vec::new(), 0);
         let lines = |bytes: &[u8]| {
             rest.extend_from_slice(bytes);
             let whole = memchr::memrchr(b'\n', &rest).map_or(0, |at| at + 1);
             for row in serde_json::Deserializer::from_slice(&rest[..whole]).into_iter() {
                 take(row?);
+                count += 1;
             }
             rest.drain(..whole);
             Ok(())
         };
-        self.download(&format!("{} FORMAT JSONEachRow", self.sql_on(&self.servers, select)), lines).await?;
-        self.check_is_whole(&rest)
+        let sql = format!("{} FORMAT JSONEachRow", self.sql_on(&self.servers, select));
+        let promised = self.download(&sql, lines).await?;
+        self.check_is_whole(&rest, count, promised)
     }
 
     async fn read_words(
@@ -245,28 +278,29 @@ impl Side<'_> {
         width: usize,
         mut take: impl FnMut(&[u64]) -> std::io::Result<()>,
     ) -> Result<()> {
-        let (mut rest, mut words) = (Vec::new(), Vec::new());
+        let (mut rest, mut words, mut count) = (Vec::new(), Vec::new(), 0);
         let rows = |bytes: &[u8]| {
             rest.extend_from_slice(bytes);
             let whole = rest.len() - rest.len() % (width * WORD_BYTES);
             words.clear();
             words.extend(rest[..whole].as_chunks::<WORD_BYTES>().0.iter().copied().map(u64::from_le_bytes));
             rest.drain(..whole);
+            count += words.len() / width;
             words.chunks(width).try_for_each(&mut take)
         };
-        self.download(&format!("{sql} FORMAT RowBinary"), rows).await?;
-        self.check_is_whole(&rest)
+        let promised = self.download(&format!("{sql} FORMAT RowBinary"), rows).await?;
+        self.check_is_whole(&rest, count, promised)
     }
 
-    fn check_is_whole(&self, rest: &[u8]) -> Result<()> {
+    fn check_is_whole(&self, rest: &[u8], received: usize, promised: u64) -> Result<()> {
         if rest.is_empty() {
-            Ok(())
+            self.cluster.session.check_count(received, promised)
         } else {
             Err(Unavailable(format!("the answer about {} ends in the middle of a row", self.table.shown())))
         }
     }
 
-    async fn download(&self, sql: &str, take: impl FnMut(&[u8]) -> std::io::Result<()>) -> Result<()> {
+    async fn download(&self, sql: &str, take: impl FnMut(&[u8]) -> std::io::Result<()>) -> Result<u64> {
         let (id, size) = (
             format!("{}-{:08x}", self.site.tag, rand::random::<u32>()),
             (4 * sql.len()).max(1 << 18).to_string(),

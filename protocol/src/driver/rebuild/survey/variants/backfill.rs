@@ -1,6 +1,6 @@
 //! Finds the views of a backfill, and what refuses them (Y-12).
 
-use super::history::guarded_history;
+use super::history::{guarded_history, replaces_rows};
 use super::rebalance::try_sharding;
 use crate::admission::activity::{ActivityAnswer, Inlets};
 use crate::driver::rebuild::failure::refused as failed;
@@ -23,6 +23,7 @@ use crate::sql::parse::TableName;
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
+use crate::types::risk::Risk;
 use crate::types::rule::Rule;
 use crate::types::server_error::{ACCESS_DENIED, QueryError, SYNTAX_ERROR};
 use std::collections::BTreeSet;
@@ -105,8 +106,12 @@ pub(super) async fn extend(
     let server = scene.pairs()?[0].server;
     let reader = Reader { port, method, server };
     let own_zone = reader.ask().text(TextOf::OwnZone).await.map_err(|it| reader.refused(it))?;
+    let kept = &request.flow.origin.views().cloned().unwrap_or_default();
+    let has_rows = scene.pairs()?.iter().any(|it| replaces_rows(it, kept));
+    let replaced = method.mapping.old.stored_columns().into_iter().filter(|_| has_rows);
     let mut backfill = Backfill {
-        kept: &request.flow.origin.views().cloned().unwrap_or_default(),
+        kept,
+        replaced: replaced.map(|it| it.name.clone()).collect(),
         aggregates: &described.aggregates,
         accepted: &request.accepted,
         lookups,
@@ -129,7 +134,15 @@ pub(super) async fn extend(
         guarded_history(request, method).map(|it| it.uncompared.join(", ")).filter(|it| !it.is_empty());
     method.warnings.extend(columns.map(|it| format!("the history of these columns is not compared: {it}")));
     let unfired = "views that read the table are not fired, so these may need a backfill next";
-    method.warnings.extend(listed(unfired, &scene.inlets.fed_by_end()));
+    if let Some(warning) = listed(unfired, &scene.inlets.fed_by_end()) {
+        if !request.accepted.contains(&Risk::StaleViews) {
+            let message = format!("backfill: {warning}; add StaleViews to spec.accept");
+            refusals.push(
+                Rule::Y12.blocks(ErrorCode::DependentsPresent, message).unless_accepted(Risk::StaleViews),
+            );
+        }
+        method.warnings.push(warning);
+    }
     method.each().filter_map(|it| it.destination.sharding()).map(|it| scene.digest_of(it)).collect()
 }
 
