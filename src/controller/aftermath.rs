@@ -8,7 +8,7 @@ use crate::kubernetes::events::{self, event};
 use k8s_openapi::api::core::v1::ObjectReference;
 use kube::runtime::events::{EventType, Recorder};
 use publication_protocol::driver::{End, Report, Requeue};
-use publication_protocol::record::{Extension, Record};
+use publication_protocol::record::Record;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::types::finding::{Finding, Severity};
 use publication_protocol::types::remedies::STALE_DICTIONARY;
@@ -40,12 +40,12 @@ pub(super) fn is_due(report: &Report, was_blocked: bool) -> bool {
 pub(super) async fn settle(
     connection: &Connection,
     (database, target): (&str, &str),
-    (report, extension): (&Report, &Extension),
+    report: &Report,
     record: Option<&Record>,
 ) -> Vec<Finding> {
     let retained = report.slot.as_ref().and_then(|slot| {
         // A set keeps old partitions until it ends, also if nobody asked to retain them.
-        let mut all = slot.record.generations(extension).into_iter();
+        let mut all = slot.record.generations().into_iter();
         all.find(|kept| {
             kept.operation == slot.record.operation && kept.until_ms > slot.record.payload.updated_ms
         })

@@ -15,13 +15,12 @@ fn verified(write: impl Into<Write>, statement: Option<Statement>) -> Verified {
 // proves: C-4, C-5, C-7
 #[test]
 fn only_a_write_that_was_sent_once_and_acknowledged_is_read_back() {
-    let (cas, _) = PendingCas::new(None, prepared(2), None, server(1), now(0));
-    let after = |outcome, transport_calls| cas.after_answer(MutationAnswer { outcome, transport_calls });
-    assert!(after(MutationOutcome::Acknowledged, 1).is_none());
-    assert!(matches!(after(MutationOutcome::Acknowledged, 2), Some(CasResult::OneShotViolation)));
-    assert!(matches!(after(MutationOutcome::Conflict, 1), Some(CasResult::Conflict)));
-    assert!(matches!(after(MutationOutcome::Refused, 1), Some(CasResult::Refused)));
-    assert!(matches!(after(MutationOutcome::Unknown, 1), Some(CasResult::OutcomeUnknown)));
+    let after = |outcome, transport_calls| MutationAnswer { outcome, transport_calls }.acknowledged();
+    assert_eq!(after(MutationOutcome::Acknowledged, 1), Ok(()));
+    assert_eq!(after(MutationOutcome::Acknowledged, 2), Err(Unverified::NotSentOnce));
+    assert_eq!(after(MutationOutcome::Conflict, 1), Err(Unverified::Conflict));
+    assert_eq!(after(MutationOutcome::Refused, 1), Err(Unverified::Refused));
+    assert_eq!(after(MutationOutcome::Unknown, 1), Err(Unverified::Unknown));
 }
 
 // proves: G-3
@@ -42,14 +41,14 @@ fn the_size_limit_is_lifted_only_for_the_drop_of_a_partition_source_or_a_retaine
     let mut of_expiry = Extension::default();
     of_expiry.retention.moves = Some(Move { generation: digest(1), to: Destination::Dropped });
     for (extension, lifts) in [(Extension::default(), false), (of_partitions, true), (of_expiry, true)] {
-        let mut record = FullRecord { extension, ..prepared(2) };
-        samples::dispatch(&mut record.base, Phase::Dispatching, Action::Publish);
+        let mut record = Record { extension, ..prepared(2) };
+        samples::dispatch(&mut record, Phase::Dispatching, Action::Publish);
         for (phase, action, expected) in
             [(Phase::RetireDispatching, Action::Retire, false), (Phase::DropDispatching, Action::Drop, lifts)]
         {
-            samples::account(&mut record.base, 0);
-            samples::dispatch(&mut record.base, phase, action);
-            let statement = record.last_dispatch().map(|last| record.base.statement(last));
+            samples::account(&mut record, 0);
+            samples::dispatch(&mut record, phase, action);
+            let statement = record.last_dispatch().map(|last| record.statement(last));
             let permit = verified(record.clone(), statement).permit.unwrap();
             assert_eq!(permit.lifts_drop_limit(), expected, "{action:?} with {:?}", record.extension);
         }

@@ -1,16 +1,16 @@
 //! What is asked for, and the records that follow from it.
 
-use crate::admission::Admitted;
 use crate::admission::preflight::Accepted;
+use crate::admission::{Admitted, Terms};
 use crate::authority::Now;
 use crate::observation::generation::GenerationIdentity;
 use crate::observation::inventory::Inventory;
-use crate::record::{Ending, Extension, FullRecord, FullSlot, MemberTables, Owner, Payload, Recent, Record};
+use crate::record::{Ending, Extension, MemberTables, Owner, Payload, Recent, Record, SCHEMA_VERSION, Slot};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::{FenceToken, Names, Random, RootId, RowExpectation, TableUuid, target_key};
-use crate::types::limits::{Deadlines, FENCED_NAMES_MAX};
+use crate::types::limits::{Deadlines, FENCED_NAMES_MAX, RECORD_V2_BYTES_MAX};
 use crate::types::phase::{Actor, Edge, Phase, edge};
 use crate::types::remedies;
 use crate::types::rule::Rule;
@@ -34,6 +34,8 @@ pub struct Intent {
     pub declared_internal_replication: bool,
     /// What the platform accepts (B-4, B-9).
     pub accepted: Accepted,
+    /// What else the author and the platform demand or allow.
+    pub terms: Terms,
     /// Limits how long statements are waited for (M).
     pub deadlines: Deadlines,
     /// The object is being deleted.
@@ -62,18 +64,17 @@ impl Intent {
         target_key(self.root, &self.names.cluster, &self.names.database, &self.names.target)
     }
 
-    /// PREPARED in this record format, for a free slot or over a final one (C-2, C-8, H-3).
+    /// PREPARED, for a free slot or over a final one (C-2, C-8, H-3).
     ///
     /// # Errors
     /// A finding of B-7 or C-9, or `INTERNAL_INVARIANT`.
     pub(crate) fn prepare(
         &self,
-        over: Option<&FullSlot>,
+        over: Option<&Slot>,
         admitted: Admitted,
-        format: u32,
         now: Now,
         random: &Random,
-    ) -> Result<FullRecord, Finding> {
+    ) -> Result<Record, Finding> {
         if let Some(slot) = over
             && edge(Actor::Taker, slot.record.phase, Phase::Prepared) != Some(Edge::TakeOver)
         {
@@ -81,26 +82,32 @@ impl Intent {
         }
         self.check_slot(over)?;
         let Admitted {
-            bound, by_member, others, database, checked, retention, assessed, partial, loads, ..
+            inventory,
+            desired,
+            row_count,
+            by_member,
+            others,
+            database,
+            checked,
+            retention,
+            assessed,
+            partial,
+            loads,
+            ..
         } = admitted;
         let before = over.map(|slot| slot.record.tables()).unwrap_or_default();
         let is_own = over.is_some_and(|slot| slot.record.operation == self.operation);
         self.check_direction(if is_own { &before } else { &[] }, &by_member)?;
         check_path(&before, &by_member)?;
-        let mut base = self.first_record(over, format, bound.inventory, bound.desired, now, random);
-        base.payload.predecessor = bound.predecessor;
-        base.payload.row_count = bound.row_count;
-        let inherited = over.map(|slot| slot.record.inheritance(&base.payload.inventory)).unwrap_or_default();
+        let mut record = self.first_record(over, inventory, desired, now, random);
+        record.payload.row_count = row_count;
+        let inherited =
+            over.map(|slot| slot.record.inheritance(&record.payload.inventory)).unwrap_or_default();
         let loads = loads.unwrap_or(inherited.loads);
         let references = assessed.map_or(inherited.references, |assessed| assessed.references);
-        let extension =
+        record.extension =
             Extension { retention, database, checked, partial, others, loads, references, ..inherited };
-        let mut record = FullRecord { base, extension };
         record.bind(by_member);
-        if !record.can_store() {
-            let message = "the operator has not yet upgraded the control table's binding row, which this publication needs; retrying";
-            return Err(Rule::O2.waits(ErrorCode::AuthorityUnavailable, message));
-        }
         check_size(&record)?;
         Ok(record)
     }
@@ -108,8 +115,7 @@ impl Intent {
     /// What any operation starts from when it takes the record. Fences, history and verdicts outlive the one before it.
     pub(super) fn first_record(
         &self,
-        over: Option<&FullSlot>,
-        format: u32,
+        over: Option<&Slot>,
         inventory: Inventory,
         desired: GenerationIdentity,
         now: Now,
@@ -121,7 +127,7 @@ impl Intent {
             phase: Phase::Prepared,
             epoch: 0,
             payload: Payload {
-                schema: format,
+                schema: SCHEMA_VERSION,
                 owner: self.owner.clone(),
                 root: self.root,
                 names: self.names.clone(),
@@ -142,6 +148,7 @@ impl Intent {
                 error: None,
                 receipt: None,
             },
+            extension: Extension::default(),
         }
     }
 
@@ -153,7 +160,7 @@ impl Intent {
     }
 
     /// B-7 (m), C-9, api: what the slot's history refuses.
-    pub(crate) fn check_slot(&self, over: Option<&FullSlot>) -> Result<(), Finding> {
+    pub(crate) fn check_slot(&self, over: Option<&Slot>) -> Result<(), Finding> {
         let Some(slot) = over else { return Ok(()) };
         let recent = slot.record.recent_with_self(slot.version);
         let fences = slot.record.fences();
@@ -173,7 +180,7 @@ impl Intent {
     }
 
     /// api: an object does not publish over a newer one.
-    pub(crate) fn check_newer(&self, slot: &FullSlot) -> Result<(), Finding> {
+    pub(crate) fn check_newer(&self, slot: &Slot) -> Result<(), Finding> {
         let recent = slot.record.recent_with_self(slot.version);
         // Between two publications of partitions, their lists decide (T-1).
         let both_partial = |r: &Recent| self.names.is_partial() && self.names.is_source(&r.candidate);
@@ -235,7 +242,7 @@ fn check_path(before: &[MemberTables], now: &[MemberTables]) -> Result<(), Findi
 }
 
 /// PREPARED -> RELEASED (C-10) or DISPATCHING -> RELEASED (C-12).
-pub(crate) fn release(slot: &FullSlot, now: Now) -> Option<FullRecord> {
+pub(crate) fn release(slot: &Slot, now: Now) -> Option<Record> {
     edge(Actor::Own, slot.record.phase, Phase::Released)?;
     let mut next = slot.record.clone();
     next.phase = Phase::Released;
@@ -244,8 +251,8 @@ pub(crate) fn release(slot: &FullSlot, now: Now) -> Option<FullRecord> {
 }
 
 /// An operation takes the slot only if its record fits to the end (C-9).
-pub(crate) fn check_size(record: &FullRecord) -> Result<(), Finding> {
-    let (bytes, limit) = (record.worst_case_bytes(), record.bytes_max());
+pub(crate) fn check_size(record: &Record) -> Result<(), Finding> {
+    let (bytes, limit) = (record.worst_case_bytes(), RECORD_V2_BYTES_MAX);
     if bytes > limit {
         let message = format!(
             "the Keeper record could grow to {bytes} bytes, {limit} allowed; use shorter host names or fewer replicas"

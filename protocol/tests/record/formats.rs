@@ -5,8 +5,7 @@ use crate::support::run::{one, until_quiet};
 use crate::support::world::{Execution, World};
 use publication_protocol::authority::control_table::FacadeBinding;
 use publication_protocol::driver::{End, Memory};
-use publication_protocol::record::account::account;
-use publication_protocol::record::{Payload, RawRow, Record, RecordError, Slot, VersionedRow};
+use publication_protocol::record::{RawRow, Record, RecordError, Slot, VersionedRow};
 use publication_protocol::types::canonical::Digest;
 use publication_protocol::types::code::ErrorCode;
 use publication_protocol::types::limits::{RECORD_BYTES_MAX, RECORD_V2_BYTES_MAX};
@@ -73,8 +72,7 @@ fn the_format_changes_no_receipt_and_no_evidence_digest() {
         let [old, new] = [1, 2].map(|format| {
             let row = in_format(format, record_in(phase, 2)).encode();
             let record = Record::decode(&row).expect("a record");
-            assert_eq!(serde_json::from_str::<Payload>(&row.payload).expect("a payload"), record.payload);
-            let receipt = account(&record).digest();
+            let receipt = record.account_digest();
             let slot = Slot { record, version: 3 };
             (receipt, evidence::digest(&slot, evidence::queue_digest(None), &build::admissible(2)))
         });
@@ -106,19 +104,18 @@ fn a_row_that_this_operator_cannot_write_back_is_left_alone() {
 
 // proves: C-9, O-1
 #[test]
-fn an_extension_is_read_back_only_by_a_reader_that_keeps_it() {
+fn tables_that_differ_by_member_are_read_and_written_back() {
     let record = record_in(Phase::Completed, 2);
-    let (_, extension) = Record::decode_extended(&record.encode()).expect("a record");
+    let extension = Record::decode(&record.encode()).expect("a record").extension;
     assert!(extension.is_empty());
     let mut row = record.encode();
     row.payload = row.payload.replace(r#""desired":[1,1]"#, r#""desired":[1,0]"#);
     row.payload_sha256 =
         publication_protocol::types::canonical::Digest::of_bytes(row.payload.as_bytes()).to_string();
-    let extension = Record::decode_extended(&row).expect("a record").1;
-    let desired: Vec<_> = extension.by_member.iter().map(|tables| tables.desired.clone()).collect();
+    let record = Record::decode(&row).expect("a record");
+    let desired: Vec<_> = record.extension.by_member.iter().map(|tables| tables.desired.clone()).collect();
     assert_eq!(desired, [build::generation(build::NEW), build::generation(build::OLD)]);
-    assert_eq!(record.encode_extended(&extension), row);
-    assert_eq!(Record::decode(&row), Err(RecordError::UnknownVersion(2)));
+    assert_eq!(record.encode(), row);
 }
 
 // proves: C-9, O-1
@@ -184,12 +181,11 @@ fn the_fence_upgrades_only_an_older_row_of_the_same_binding() {
 
 // proves: O-1, O-2
 #[test]
-fn format_2_is_written_only_behind_the_fence() {
+fn an_operation_begins_only_behind_the_fence() {
     let world = unfenced_world();
-    assert_eq!(until_quiet(&world, &intent()).end, End::Succeeded);
-    assert_eq!(written_formats(&world), [1; 5]);
+    let report = one(&world, &intent(), Memory::default()).expect("no crash");
+    assert_eq!((report.end, report.findings[0].rule, world.counts().mutations), (End::Waiting, "O-2", 0));
 
-    let world = unfenced_world();
     fence(&world);
     assert_eq!(until_quiet(&world, &intent()).end, End::Succeeded);
     assert_eq!(written_formats(&world), [2; 5]);
@@ -197,14 +193,17 @@ fn format_2_is_written_only_behind_the_fence() {
 
 // proves: C-9, O-1
 #[test]
-fn an_operation_keeps_the_format_that_it_began_in() {
-    let world = unfenced_world();
+fn an_operation_that_began_in_format_1_ends_in_format_2() {
+    let world = World::new(2, true);
     world.lock().execution = Execution::Manual;
     let _ = one(&world, &intent(), Memory::default());
     assert_eq!(world.phase(), Some(Phase::InProgress));
-    fence(&world);
+    for stored in &mut world.lock().slot {
+        stored.row = in_format(1, Record::decode(&stored.row).expect("a record")).encode();
+    }
+    world.lock().binding[0].row = binding_in_format(1, 2).encode();
     world.lock().execution = Execution::AtOnce;
     world.lock().execute_all();
     assert_eq!(until_quiet(&world, &intent()).end, End::Succeeded);
-    assert_eq!(written_formats(&world), [1; 6]);
+    assert_eq!((written_formats(&world), world.publications()), (vec![1, 1, 1, 2, 2, 2], 1));
 }

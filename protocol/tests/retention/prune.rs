@@ -1,8 +1,11 @@
 //! which candidates are dropped, and a prune against a publication and a rollback at every step of both.
 
 use super::*;
+use crate::support::fake_catalog::{FakeCatalog, catalog_port};
+use publication_protocol::admission::Terms;
 use publication_protocol::admission::leftover::{Leftover, Mention};
 use publication_protocol::admission::preflight::{Definition, MemberFacts};
+use publication_protocol::driver::intent::Intent;
 use publication_protocol::driver::prune::Pruner;
 use publication_protocol::sql::parse::TableName;
 use publication_protocol::types::finding::Finding;
@@ -102,14 +105,14 @@ fn a_target_needs_no_record_and_one_in_format_1_will_do() {
         let world = world();
         if published {
             run(&world, &build::intent(), &Retention::default());
-            let mut old = record(&world).0;
+            let mut old = record(&world);
             old.payload.schema = 1;
             world.lock().slot.last_mut().expect("a record").row = old.encode();
         }
         world.lock().members.iter_mut().for_each(|member| _ = member.tables.remove(CANDIDATE));
         put(&world, LEFT, LEFT_ID);
         assert_eq!(prune(&world, leftover(LEFT, LEFT_ID), &[]), Ok(()));
-        assert_eq!(record(&world).0.payload.recent.len(), usize::from(published));
+        assert_eq!(record(&world).payload.recent.len(), usize::from(published));
         put(&world, "t__pub_3", 3);
         assert_eq!(run(&world, &intent("t__pub_3"), &Retention::default()).end, End::Succeeded);
         assert_tables(&world, 3, &[]);
@@ -239,7 +242,7 @@ fn a_retired_table_is_dropped_only_as_a_new_servers_copy_of_an_earlier_table() {
 /// The second replica reports something more.
 struct Obstructed(Worker, fn(&mut MemberFacts));
 
-impl Catalog for Obstructed {
+impl FakeCatalog for Obstructed {
     async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
         self.0.members(ask).await
     }
@@ -249,6 +252,8 @@ impl Catalog for Obstructed {
         answer
     }
 }
+
+catalog_port!(Obstructed);
 
 // proves: R-8, G-3
 #[test]
@@ -326,8 +331,11 @@ fn race(
             let (object, mut terms, mut tracker) =
                 (ObjectState::default(), Terms::default(), Tracker::default());
             terms.retention = retention.clone();
-            let request =
-                Request { object: &object, intent: intent.clone(), terms, inputs_digest: String::new() };
+            let request = Request {
+                object: &object,
+                intent: Intent { terms, ..intent.clone() },
+                inputs_digest: String::new(),
+            };
             let mut publish = Box::pin(reconcile(request, &mut tracker, &ports, || None, |_| {}));
 
             let early = step(&mut prune, ahead);

@@ -3,6 +3,7 @@
 use super::build::{self, CANDIDATE, DEADLINES, NEW, OLD, TARGET};
 use super::contents::{approval, table};
 use super::ddl_queue::execute_on;
+use super::fake_catalog::{FakeCatalog, catalog_port};
 use super::ports::Worker;
 use super::verdicts::slot_name;
 use super::world::World;
@@ -15,8 +16,9 @@ use publication_protocol::admission::checks::{
 use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::authority::DispatchPermit;
 use publication_protocol::authority::local::{LocalOutcome, LocalPermit};
+use publication_protocol::authority::refusal::Refusal;
 use publication_protocol::driver::intent::Intent;
-use publication_protocol::driver::ports::{Catalog, Ddl, Order, Processes, SendOutcome};
+use publication_protocol::driver::ports::{Ddl, Order, Processes, SendOutcome};
 use publication_protocol::driver::publisher::{Ports, Request, reconcile};
 use publication_protocol::driver::upkeep::{self, Remembered, Upkeep};
 use publication_protocol::driver::verdict::{self, Outcome};
@@ -26,13 +28,13 @@ use publication_protocol::observation::failure::ReadFailure;
 use publication_protocol::observation::generation::{NotAGeneration, TableFact};
 use publication_protocol::observation::members::{MembersAnswer, MembersAsk};
 use publication_protocol::observation::queue::QueueRow;
-use publication_protocol::receipt::{ExtendedDocument, Scene, of_extended, verify_extended};
-use publication_protocol::record::{Direction, Extension, Record};
+use publication_protocol::receipt::{Document, Scene, of, verify};
+use publication_protocol::record::{Direction, Record};
 use publication_protocol::sql::local::Local;
 use publication_protocol::sql::parse::Ddl as Text;
 use publication_protocol::types::code::ErrorCode;
-use publication_protocol::types::identity::CorrelationToken;
-use publication_protocol::verdict::Afresh;
+use publication_protocol::types::identity::{CorrelationToken, ServerUuid};
+use publication_protocol::verdict::Inspection;
 use publication_protocol::verdict::repair::RepairVerdict;
 use std::sync::{Mutex, MutexGuard};
 
@@ -83,7 +85,7 @@ impl Servers {
     }
 }
 
-impl Catalog for Servers {
+impl FakeCatalog for Servers {
     async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
         let mut answer = self.worker.members(ask).await;
         let guard = build::generation(GUARD).zookeeper_path;
@@ -124,6 +126,8 @@ impl Catalog for Servers {
     }
 }
 
+catalog_port!(Servers);
+
 impl Processes for Servers {
     async fn running(&self, ids: &[String]) -> Option<bool> {
         self.worker.running(ids).await
@@ -131,8 +135,8 @@ impl Processes for Servers {
 }
 
 impl Ddl for Servers {
-    async fn send(&self, permit: DispatchPermit, order: &Order) -> SendOutcome {
-        self.worker.send(permit, order).await
+    async fn send(&self, permit: DispatchPermit, order: &Order) -> (SendOutcome, Option<Refusal>) {
+        (self.worker.send(permit, order).await.0, None)
     }
 
     async fn scan(&self, cluster: &str, tokens: &[CorrelationToken]) -> Result<Vec<QueueRow>, ReadFailure> {
@@ -167,6 +171,15 @@ impl Ddl for Servers {
         };
         permits.into_iter().map(send).collect()
     }
+
+    async fn scan_on(
+        &self,
+        _: &ServerUuid,
+        _: &str,
+        _: &[CorrelationToken],
+    ) -> Result<Vec<QueueRow>, ReadFailure> {
+        Err(ReadFailure::Unavailable)
+    }
 }
 
 /// One process and its object.
@@ -174,7 +187,7 @@ pub struct Repairer {
     pub servers: Servers,
     pub intent: Intent,
     pub terms: Terms,
-    pub receipt: Option<ExtendedDocument>,
+    pub receipt: Option<Document>,
     tracker: Tracker,
     remembered: Remembered,
 }
@@ -210,14 +223,17 @@ impl Repairer {
         let (intent, terms) = (Intent { witnessed, ..self.intent.clone() }, self.terms.clone());
         let ports =
             Ports { control: worker, catalog: servers, ddl: servers, owners: worker, environment: worker };
-        let request =
-            Request { object: &ObjectState::default(), intent, terms, inputs_digest: String::new() };
+        let request = Request {
+            object: &ObjectState::default(),
+            intent: Intent { terms, ..intent },
+            inputs_digest: String::new(),
+        };
         let conclusion = block_on(reconcile(request, &mut self.tracker, &ports, || None, |_| {}));
         servers.world.judge();
         let now_ms = servers.world.lock().now.wall_ms;
         if let Some(scene) = Scene::of_report(&conclusion.report, "p/c".into(), "0", now_ms) {
-            let receipt = of_extended(scene, &conclusion.extension, self.receipt.as_ref());
-            assert_eq!(verify_extended(&receipt), [], "{}", receipt.to_json());
+            let receipt = of(scene, self.receipt.as_ref());
+            assert_eq!(verify(&receipt), [], "{}", receipt.to_json());
             self.receipt = Some(receipt);
         }
         conclusion
@@ -282,22 +298,22 @@ impl Repairer {
     }
 
     /// What `inspect` reads.
-    pub fn look(&self) -> (Afresh, Extension) {
+    pub fn look(&self) -> Inspection {
         let (name, ports) = (slot_name(), self.verdict_ports());
-        let found = block_on(verdict::look_extended(&name, DEADLINES, &mut Memory::default(), &ports));
+        let found = block_on(verdict::inspect(&name, DEADLINES, &mut Memory::default(), &ports));
         found.expect("everybody answers").expect("a record")
     }
 
     /// A verdict on what is there now.
     pub fn verdict(&self, direction: Direction) -> RepairVerdict {
-        let (afresh, _) = self.look();
+        let afresh = self.look();
         let uid = format!("verdict-{}", afresh.slot.version);
         RepairVerdict::new(uid, afresh.slot.record.operation, direction, afresh.digest())
     }
 
     pub fn apply(&self, verdict: &RepairVerdict) -> Outcome {
         let (name, ports) = (slot_name(), self.verdict_ports());
-        block_on(verdict::pass_repair(&name, verdict, DEADLINES, &mut Memory::default(), &ports)).0
+        block_on(verdict::pass_repair(&name, verdict, DEADLINES, &mut Memory::default(), &ports))
     }
 
     pub fn order(&self, direction: Direction) {
@@ -305,9 +321,8 @@ impl Repairer {
         assert!(matches!(outcome, Outcome::Applied(_)), "{outcome:?}");
     }
 
-    pub fn record(&self) -> (Record, Extension) {
-        Record::decode_extended(&self.servers.world.lock().slot.last().expect("a record").row)
-            .expect("decodable")
+    pub fn record(&self) -> Record {
+        Record::decode(&self.servers.world.lock().slot.last().expect("a record").row).expect("decodable")
     }
 
     /// Every member has exactly these tables.
@@ -320,9 +335,12 @@ impl Repairer {
 
     /// The old table, if any, is the target, and the new one has the repair's last name, which is returned.
     pub fn assert_reverted(&self) -> String {
-        let (record, extension) = self.record();
-        let home = extension.repair.as_ref().and_then(|repair| repair.home()).expect("a name").to_owned();
-        assert!(home != CANDIDATE && extension.repair.is_some_and(|repair| repair.is_reverted()));
+        let record = self.record();
+        let home =
+            record.extension.repair.as_ref().and_then(|repair| repair.home()).expect("a name").to_owned();
+        assert!(
+            home != CANDIDATE && record.extension.repair.as_ref().is_some_and(|repair| repair.is_reverted())
+        );
         let old = record.payload.predecessor.map(|_| (TARGET, OLD));
         self.assert_tables(&old.into_iter().chain([(home.as_str(), NEW)]).collect::<Vec<_>>());
         home

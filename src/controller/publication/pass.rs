@@ -81,7 +81,7 @@ async fn attempt(
     if input.object.spec.rebuild.is_some() {
         let Intent { root, owner, names, .. } = &operation.intent;
         let read = Authority::new(Arc::clone(&connection)).read_all(&rebuild_key(*root, names)).await;
-        request.terms.read_rebuild(owner, names, &read)?;
+        request.intent.terms.read_rebuild(owner, names, &read)?;
     }
     let mut conclusion = run_driver(input, ctx, (operation, request), Arc::clone(&connection), tracker).await;
     // The record's history is short, and an object can wait for a dictionary for longer than that lists it.
@@ -103,13 +103,13 @@ pub(super) async fn settle(
     conclusion: &mut Conclusion,
     may_wait: bool,
 ) -> Vec<Finding> {
-    let Conclusion { report, extension, listed, .. } = conclusion;
+    let Conclusion { report, listed, .. } = conclusion;
     if !aftermath::is_due(report, input.is_blocked()) {
         return Vec::new();
     }
     let target = (input.object.spec.database.as_str(), input.object.spec.target.as_str());
     let record = report.slot.as_ref().map(|slot| &slot.record).or(listed.as_ref().map(|it| &it.record));
-    let left = aftermath::settle(connection, target, (report, extension), record).await;
+    let left = aftermath::settle(connection, target, report, record).await;
     let waits = may_wait && report.end == End::Succeeded;
     let (stale, rest) = left.into_iter().partition(|finding| waits && finding.severity > Severity::Warn);
     // They come first, because a status cuts long lists.
@@ -130,7 +130,7 @@ pub(super) fn start_checks(
             client: ctx.shared.client.clone(),
             cluster: Arc::clone(&operation.cluster),
             connection,
-            sql_user: operation.terms.checks.sql_user.clone(),
+            sql_user: operation.intent.terms.checks.sql_user.clone(),
             asker: Asker::Operator,
         };
         ctx.check_runs.start((&input.object, input.state.requested_at.clone()), audit, runner, &ctx.shared);
@@ -139,7 +139,6 @@ pub(super) fn start_checks(
 
 pub(super) fn request<'a>(input: &'a Input, operation: &Operation) -> Request<'a> {
     Request {
-        terms: operation.terms.clone(),
         object: &input.state,
         intent: operation.intent.clone(),
         inputs_digest: input.digest(&operation.cluster),

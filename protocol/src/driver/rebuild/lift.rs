@@ -14,13 +14,13 @@ use super::run::Run;
 use super::settings::{Change, alter, set_rates};
 use super::stop::{POLL_MS, Step, Stop, waits};
 use crate::observation::rebuild::{SnapshotRequest, TableSnapshot};
-use crate::rebuild::risk::Risk;
 use crate::record::rebuild::{Ending, Stage, table_names};
 use crate::sql::marks::Mark;
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Severity;
 use crate::types::identity::RETIRED_INFIX;
+use crate::types::risk::Risk;
 use crate::types::rule::Rule;
 
 /// One pass watches a switch for this long.

@@ -13,11 +13,12 @@ pub(crate) use turn::{Batch, Turn, next, rehearse};
 use super::decision::Evidence;
 use super::dispatches::absorb;
 use crate::authority::Now;
-use crate::record::{Direction, FullRecord, Orderer, Record, Repair, SCHEMA_VERSION};
+use crate::record::{Direction, Orderer, Record, Repair};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::Action;
+use crate::types::limits::RECORD_V2_BYTES_MAX;
 use crate::types::limits::{REPAIR_ATTEMPTS_MAX, REPAIR_STEPS_MAX};
 use crate::types::phase::Phase;
 use crate::types::rule::Rule;
@@ -32,7 +33,7 @@ pub(crate) fn applies(record: &Record) -> bool {
 }
 
 /// Whether the record has its set's decision to revert (S-4).
-pub(crate) fn is_ordered_by_set(record: &FullRecord) -> bool {
+pub(crate) fn is_ordered_by_set(record: &Record) -> bool {
     record.extension.repair.as_ref().is_some_and(|repair| repair.ordered_by == Orderer::Set)
 }
 
@@ -41,12 +42,12 @@ pub(crate) fn is_ordered_by_set(record: &FullRecord) -> bool {
 /// # Errors
 /// Why the operation cannot be repaired, whatever its tables are.
 pub(crate) fn order(
-    record: &FullRecord,
+    record: &Record,
     direction: Direction,
     ordered_by: Orderer,
     seed: Digest,
     now: Now,
-) -> Result<FullRecord, Finding> {
+) -> Result<Record, Finding> {
     if !applies(record) {
         return Err(refuse(Rule::Q1, why_not(record)));
     }
@@ -73,11 +74,9 @@ pub(crate) fn order(
     };
     let mut next = record.clone();
     next.extension.repair = Some(Box::new(repair));
-    // An operator that cannot read the repair must not go on with the operation (O-1).
-    next.payload.schema = SCHEMA_VERSION;
     next.payload.updated_ms = now.wall_ms;
     let bytes = next.worst_case_bytes() + STEPS_PER_ORDER * step_bytes_max(record);
-    if is_full || bytes > next.bytes_max() {
+    if is_full || bytes > RECORD_V2_BYTES_MAX {
         let message = "the Keeper record has no room for more repair steps; end the operation by hand";
         return Err(refuse(Rule::C9, message));
     }
@@ -85,8 +84,8 @@ pub(crate) fn order(
 }
 
 /// What a repair's next write starts from. It keeps what the DDL queue shows, so that no name is fenced needlessly (D-6).
-pub(crate) fn successor(record: &FullRecord, evidence: &Evidence, now: Now) -> FullRecord {
-    let mut next = record.changed_to(absorb(record, evidence));
+pub(crate) fn successor(record: &Record, evidence: &Evidence, now: Now) -> Record {
+    let mut next = absorb(record, evidence);
     next.payload.updated_ms = now.wall_ms;
     next
 }

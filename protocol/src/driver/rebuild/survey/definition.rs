@@ -12,13 +12,13 @@ use crate::rebuild::candidate::redesign::ttl::may_lose_rows;
 use crate::rebuild::candidate::redesign::{deduplication, on_every_server, shape_of};
 use crate::rebuild::comparison::identity::{Scan, may_revive_rows};
 use crate::rebuild::method::Method;
-use crate::rebuild::risk::Risk;
 use crate::rebuild::writers::Profile;
 use crate::sql::engine::Engine;
 use crate::sql::lexer::has_name;
 use crate::sql::quoting::identifier;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
+use crate::types::risk::Risk;
 use crate::types::rule::Rule;
 use std::collections::BTreeSet;
 
@@ -40,7 +40,7 @@ pub(super) fn check_ttl(request: &Request, mapping: &Mapping) -> Result<(), Find
     let message = format!(
         "{field}: its TTL may delete rows that the target keeps; add LostHistory to spec.accept if you mean that"
     );
-    Err(Rule::Y16.blocks(ErrorCode::RowCountMismatch, message))
+    Err(Rule::Y16.blocks(ErrorCode::RowCountMismatch, message).unless_accepted(Risk::LostHistory))
 }
 
 /// It fails if the new table turns the deduplication of inserts on or off unasked, and otherwise gives a warning about that.
@@ -65,7 +65,9 @@ pub(super) fn guard_replaced_rows(request: &Request, method: &mut Method) -> Res
     let scan = Scan::of_revived_rows(&method.mapping).filter(|_| method.keeps_rows_in_place());
     let message = "candidate: if a sorting key has rows in several partitions, a MergeTree shows those that FINAL hides; \
         change the engine in a rebuild of its own that keeps the columns of both keys, or add RepeatedRows to spec.accept";
-    method.scans.push(scan.ok_or_else(|| Rule::Y11.blocks(ErrorCode::RowCountMismatch, message))?);
+    method.scans.push(scan.ok_or_else(|| {
+        Rule::Y11.blocks(ErrorCode::RowCountMismatch, message).unless_accepted(Risk::RepeatedRows)
+    })?);
     Ok(())
 }
 
@@ -102,7 +104,7 @@ pub(super) fn check_distributed(scene: &Scene<'_, impl Process>) -> Result<Optio
          (3) After the switch: {afterwards}",
         Vec::from_iter(columns).join(", ")
     );
-    Err(Rule::Y9.blocks(ErrorCode::DependentsPresent, message))
+    Err(Rule::Y9.blocks(ErrorCode::DependentsPresent, message).unless_accepted(Risk::ChangedColumns))
 }
 
 fn after_the_switch(above: &Table, column: &str, cluster: &str) -> String {

@@ -2,12 +2,12 @@
 //! unless its settings forbid that, and a plain table does so only if they ask for it (Y-16, Y-21).
 
 use crate::observation::rebuild::{Both, Table};
-use crate::rebuild::risk::Risk;
 use crate::rebuild::writers::Profile;
 use crate::sql::marks::settings;
 use crate::sql::shape::Shape;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
+use crate::types::risk::Risk;
 use crate::types::rule::Rule;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -127,7 +127,7 @@ pub(crate) fn check(
             let message = format!(
                 "candidate: it would {effect}; give it SETTINGS {settings}, or add {risk} to spec.accept"
             );
-            return Err(Rule::Y16.blocks(ErrorCode::CandidateInvalid, message));
+            return Err(Rule::Y16.blocks(ErrorCode::CandidateInvalid, message).unless_accepted(risk));
         }
     }
     Ok(())

@@ -14,7 +14,6 @@ use crate::observation::rebuild::{Server, SnapshotRequest, Table};
 use crate::rebuild::chunks::chunk::Chunk;
 use crate::rebuild::chunks::sources;
 use crate::rebuild::method::Method;
-use crate::rebuild::risk::Risk;
 use crate::rebuild::table::query;
 use crate::rebuild::table::side::Structure;
 use crate::rebuild::variants::backfill::{Backfill, View, all_at_once, check_text, refused};
@@ -24,6 +23,7 @@ use crate::sql::parse::TableName;
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
+use crate::types::risk::Risk;
 use crate::types::rule::Rule;
 use crate::types::server_error::{ACCESS_DENIED, QueryError, SYNTAX_ERROR};
 use std::collections::BTreeSet;
@@ -137,7 +137,9 @@ pub(super) async fn extend(
     if let Some(warning) = listed(unfired, &scene.inlets.fed_by_end()) {
         if !request.accepted.contains(&Risk::StaleViews) {
             let message = format!("backfill: {warning}; add StaleViews to spec.accept");
-            refusals.push(Rule::Y12.blocks(ErrorCode::DependentsPresent, message));
+            refusals.push(
+                Rule::Y12.blocks(ErrorCode::DependentsPresent, message).unless_accepted(Risk::StaleViews),
+            );
         }
         method.warnings.push(warning);
     }

@@ -13,7 +13,6 @@ use crate::observation::rebuild::{SnapshotRequest, TableSnapshot};
 use crate::rebuild::method::Method;
 use crate::rebuild::method::copies::Copies;
 use crate::rebuild::method::input::Input;
-use crate::rebuild::risk::Risk;
 use crate::rebuild::space::storage::Storage;
 use crate::rebuild::table::side::Family;
 use crate::rebuild::variants::replicate::definition::{self, check_candidate};
@@ -28,6 +27,7 @@ use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::{Names, ServerUuid};
+use crate::types::risk::Risk;
 use crate::types::rule::Rule;
 use std::collections::BTreeMap;
 
@@ -171,7 +171,7 @@ async fn check_logged_readers(scene: &Scene<'_, impl ReadPorts>) -> Result<Optio
             let message = format!(
                 "dependents: {warning}; plan to change those queries at the switch, and add MixedReads to spec.accept"
             );
-            Err(Rule::Y21.blocks(ErrorCode::DependentsPresent, message))
+            Err(Rule::Y21.blocks(ErrorCode::DependentsPresent, message).unless_accepted(Risk::MixedReads))
         }
         warning => Ok(warning),
     }
