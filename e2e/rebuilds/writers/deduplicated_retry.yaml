@@ -1,7 +1,7 @@
 # The target has dropped a client's retry. The new table would store it, so that needs the risk.
 # proves: Y-9
 steps:
-  - settings: {insert_deduplicate: "1"}
+  - settings: {insert_deduplicate: "1", log_profile_events: "1"}
   - sql: |
       CREATE TABLE target (id UInt64) ENGINE = ReplicatedMergeTree('/{db}/target', 'r') ORDER BY id;
       CREATE TABLE target__pub_new (id UInt64) ENGINE = ReplicatedMergeTree('/{db}/new', 'r') ORDER BY tuple();

@@ -21,10 +21,7 @@ pub fn adapt_table(task: Task, number: u64, at: usize, table: &mut Table) {
         table.uuid = format!("{number}-{at}");
         (format!("ReplicatedMergeTree('{}', 'r')", table.keeper_path.take().unwrap()), "MergeTree")
     } else if task.is_union() {
-        (
-            "SETTINGS".to_owned(),
-            "SETTINGS replicated_deduplication_window = 0, replicated_deduplication_window_for_async_inserts = 0,",
-        )
+        ("SETTINGS".to_owned(), "SETTINGS replicated_deduplication_window = 0,")
     } else {
         return;
     };

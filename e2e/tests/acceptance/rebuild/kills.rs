@@ -127,21 +127,9 @@ pub async fn kill_at(
     spec: Value,
 ) -> Result<()> {
     let held = s.env.rule(on(s, Fault::HoldRequest, kind, text))?;
-    s.rebuild(victim.accepted_in(spec)).await?;
+    s.rebuild(spec).await?;
     kill_while_held(s, &held, victim).await?;
     s.rebuild_is("outcome", "Succeeded").await.map(drop)
-}
-
-impl Victim {
-    /// A Distributed table sends an insert again that a killed server has not answered, and the target then drops it as a repeat.
-    pub fn accepted_in(self, mut spec: Value) -> Value {
-        let mut risks = spec["accept"].as_array().cloned().unwrap_or_default();
-        if self != Self::Operator && !risks.contains(&json!("RepeatedInserts")) {
-            risks.push(json!("RepeatedInserts"));
-            spec["accept"] = json!(risks);
-        }
-        spec
-    }
 }
 
 /// Kills the victim once the statement is held. It then lets that go, and restarts the process.

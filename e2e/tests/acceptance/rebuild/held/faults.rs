@@ -31,7 +31,7 @@ async fn kill_at_each(s: &mut Stage, victim: Victim, steps: &[&str]) -> Result<(
     for statement in steps.iter().filter(|it| is_selected(it)) {
         let step = async {
             let held = delay(s, statement)?;
-            start(s, victim.accepted_in(json!({}))).await?;
+            start(s, json!({})).await?;
             kill_while_held(s, &held, victim).await?;
             switched(s).await
         };

@@ -18,8 +18,7 @@ impl Stage {
         let file = self.env.work.write("events.sql", format!("CREATE TABLE events {definition}"))?;
         let (file, table) = (file.display().to_string(), format!("{}.events", self.database));
         let args = ["rebuild", &table, "--definition", &file, "--if-changed", "--yes", "--max-pause", "60s"];
-        // The table may have dropped the test's own repeats.
-        without_login(self, &[&args[..], &["--accept", "RepeatedInserts"]].concat(), 0, words).await
+        without_login(self, &args, 0, words).await
     }
 
     /// The definition is that of the table, both for the operator and for the command with a ClickHouse login.

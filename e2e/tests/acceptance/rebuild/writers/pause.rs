@@ -197,15 +197,18 @@ const FLUSH: &str = "SYSTEM FLUSH ASYNC INSERT QUEUE";
 async fn has_lost_an_insert(s: &Stage, table: &str) -> Result<()> {
     let client = format!("of user harness into {}.{table}", s.database);
     s.rebuild_says("Failed", &client).await?;
-    s.rebuild_command(&["events"], 1, &["has its new definition", "their rows are lost", &client]).await?;
+    let output = s.run_rebuild(&["events"]).await?;
+    let said = text(&output);
+    let is_told =
+        ["has its new definition", "their rows are lost", &client].map(|words| said.contains(words));
+    expect(&said, &(output.status.code(), is_told), &(Some(1), [true; 3]))?;
     s.everywhere_gives("SELECT count() FROM {db}.events", &ROWS.to_string()).await
 }
 
 /// The first insert of a client that gets no errors meets the pause, so no survey has seen that client.
 // proves: Y-9
 pub async fn first_insert_is_lost(s: &mut Stage) -> Result<()> {
-    let through_a_view =
-        "INSERT INTO {db}.nothing SETTINGS materialized_views_ignore_errors = 1 VALUES (1, 1, 1)";
+    let through_a_view = "INSERT INTO {db}.nothing SETTINGS materialized_views_ignore_errors = 1, log_profile_events = 1 VALUES (1, 1, 1)";
     for (insert, table, is_accepted) in
         [(UNWAITED, "events", false), (through_a_view, "nothing", false), (UNWAITED, "events", true)]
     {
