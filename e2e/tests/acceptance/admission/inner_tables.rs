@@ -50,7 +50,8 @@ async fn only_partitions(s: &mut Stage) -> Result<()> {
     let candidate = format!("{inner}__pub_new");
     s.on_first(&format!("CREATE TABLE {{db}}.`{candidate}` (id UInt64) ENGINE = MergeTree ORDER BY id"))
         .await?;
-    s.rebuild(json!({"target": inner, "candidate": candidate})).await?;
+    // Any other cutover is refused earlier, because nothing can pause the view.
+    s.rebuild(json!({"target": inner, "candidate": candidate, "cutover": "Manual"})).await?;
     is_refused(&s.rebuild_status(&s.database, "an outcome", |status| status["outcome"].is_string()).await?)?;
     s.cancel_rebuild().await?;
 

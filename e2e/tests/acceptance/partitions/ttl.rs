@@ -47,11 +47,11 @@ async fn only_recalculate(s: &Stage, table: &str, remedy: &Value) -> Result<()> 
 
 /// The target has these rows after a merge, and no part of it has a deadline in the next years.
 async fn keeps(s: &Stage, rows: &str) -> Result<()> {
+    let own = format!("database = '{}' AND table = '{TARGET}' AND active", s.database);
     let soon = format!(
         "SELECT countIf(column_ttl_max < now() + INTERVAL 9 YEAR), \
          (SELECT count() FROM system.parts WHERE {own} AND delete_ttl_info_max BETWEEN 1 AND now() + INTERVAL 9 YEAR) \
-         FROM system.parts_columns WHERE {own}",
-        own = format!("database = '{}' AND table = '{TARGET}' AND active", s.database)
+         FROM system.parts_columns WHERE {own}"
     );
     s.everywhere_gives(&soon, "0\t0").await?;
     s.on_first(&format!("OPTIMIZE TABLE {{db}}.{TARGET} FINAL SETTINGS alter_sync = 2")).await?;
@@ -122,22 +122,27 @@ pub async fn of_the_same_ttl(s: &mut Stage) -> Result<()> {
 
 // proves: T-2, T-5
 pub async fn of_a_rollback(s: &mut Stage) -> Result<()> {
+    lengthened(s, "", &format!("MODIFY {LONG}")).await?;
+    s.fresh_database().await?;
+    lengthened(s, SHORT, &format!("MODIFY COLUMN value String {LONG}, MODIFY {LONG}")).await
+}
+
+async fn lengthened(s: &Stage, of_value: &str, lengthen: &str) -> Result<()> {
     grant(s).await?;
     for name in [TARGET, SOURCE] {
-        table(s, name, (SHORT, SHORT), "now()").await?;
+        table(s, name, (of_value, SHORT), "now()").await?;
     }
     let mut first = retaining(s, 4);
     first.name.push_str("-first");
     let status = succeeds(s, &first).await?["status"].take();
     let twin = text(&status["retained"][0]["table"]);
-    let lengthen = format!("MODIFY COLUMN value String {LONG}, MODIFY {LONG}");
-    alter(s, TARGET, &lengthen, true).await?;
+    alter(s, TARGET, lengthen, true).await?;
 
     let restore = json!({"restore": {"operationId": status["operationId"]}});
     s.env.publish(&usual(s, 3).candidate("orders__part_back").with(restore)).await?;
     let remedy = refused(s, &format!("{twin} does not have the TTL of orders")).await?;
     only_recalculate(s, twin, &remedy).await?;
-    alter(s, twin, &lengthen, true).await?;
+    alter(s, twin, lengthen, true).await?;
     goes_on(s).await?;
     keeps(s, BEFORE).await
 }
