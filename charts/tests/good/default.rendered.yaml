@@ -6,10 +6,10 @@ metadata:
   name: publication-operator
   namespace: "publication-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 automountServiceAccountToken: false
 
@@ -21,10 +21,10 @@ kind: ClusterRole
 metadata:
   name: publication-viewer
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
@@ -42,10 +42,10 @@ kind: ClusterRole
 metadata:
   name: publication-author
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
@@ -63,10 +63,10 @@ kind: ClusterRole
 metadata:
   name: publication-platform
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
@@ -85,10 +85,10 @@ kind: ClusterRole
 metadata:
   name: publication-verdict
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
@@ -105,10 +105,10 @@ kind: ClusterRole
 metadata:
   name: publication-approver
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
@@ -125,10 +125,10 @@ kind: ClusterRole
 metadata:
   name: publication-operator
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
@@ -195,10 +195,10 @@ kind: ClusterRoleBinding
 metadata:
   name: publication-operator
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -216,10 +216,10 @@ metadata:
   name: publication-operator-leader-election
   namespace: "publication-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [coordination.k8s.io]
@@ -238,10 +238,10 @@ metadata:
   name: publication-operator-leader-election
   namespace: "publication-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -260,10 +260,10 @@ metadata:
   name: publication-operator
   namespace: "publication-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   replicas: 2
@@ -279,8 +279,8 @@ spec:
         app.kubernetes.io/instance: publication-operator
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: publication-operator
-        app.kubernetes.io/version: 0.1.7
-        helm.sh/chart: publication-operator-0.1.7
+        app.kubernetes.io/version: 0.2.0
+        helm.sh/chart: publication-operator-0.2.0
         istio.io/dataplane-mode: none
         kuma.io/sidecar-injection: disabled
         sidecar.istio.io/inject: "false"
@@ -309,7 +309,7 @@ spec:
               app.kubernetes.io/instance: "publication-operator"
       containers:
         - name: operator
-          image: "publication-operator:0.1.7"
+          image: "publication-operator:0.2.0"
           imagePullPolicy: IfNotPresent
           args: [run, --listen, "[::]:8080"]
           env:
@@ -370,10 +370,10 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: publication-operator-receipts
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   failurePolicy: Fail
@@ -397,17 +397,17 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: publication-operator-receipts
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   policyName: publication-operator-receipts
   validationActions: [Deny]
 
 ---
-# publication-operator 0.1.7 is installed in namespace publication-system. Next steps:
+# publication-operator 0.2.0 is installed in namespace publication-system. Next steps:
 #
 # 1. Wait for the operator to start.
 #

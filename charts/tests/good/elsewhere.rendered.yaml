@@ -6,10 +6,10 @@ metadata:
   name: publication-operator
   namespace: "publication-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   podSelector:
@@ -49,10 +49,10 @@ metadata:
   name: publication-operator
   namespace: "publication-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 automountServiceAccountToken: false
 
@@ -64,10 +64,10 @@ kind: ClusterRole
 metadata:
   name: publication-viewer
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
@@ -84,10 +84,10 @@ kind: ClusterRole
 metadata:
   name: publication-author
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
@@ -104,10 +104,10 @@ kind: ClusterRole
 metadata:
   name: publication-platform
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
@@ -125,10 +125,10 @@ kind: ClusterRole
 metadata:
   name: publication-verdict
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
@@ -145,10 +145,10 @@ kind: ClusterRole
 metadata:
   name: publication-approver
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
@@ -166,10 +166,10 @@ metadata:
   name: publication-operator
   namespace: "publication-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   replicas: 1
@@ -188,8 +188,8 @@ spec:
         app.kubernetes.io/instance: publication-operator
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: publication-operator
-        app.kubernetes.io/version: 0.1.7
-        helm.sh/chart: publication-operator-0.1.7
+        app.kubernetes.io/version: 0.2.0
+        helm.sh/chart: publication-operator-0.2.0
         istio.io/dataplane-mode: none
         kuma.io/sidecar-injection: disabled
         sidecar.istio.io/inject: "false"
@@ -209,7 +209,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: "publication-operator:0.1.7"
+          image: "publication-operator:0.2.0"
           imagePullPolicy: IfNotPresent
           args: [run, --listen, "[::]:8080"]
           env:
@@ -266,8 +266,8 @@ metadata:
     app.kubernetes.io/instance: publication-operator
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: publication-operator
-    app.kubernetes.io/version: 0.1.7
-    helm.sh/chart: publication-operator-0.1.7
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: publication-operator-0.2.0
 spec:
   groups:
     - name: publication-operator
@@ -398,10 +398,10 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: publication-operator-receipts
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   failurePolicy: Fail
@@ -425,17 +425,17 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: publication-operator-receipts
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   policyName: publication-operator-receipts
   validationActions: [Deny]
 
 ---
-# publication-operator 0.1.7 is installed in namespace publication-system. Next steps:
+# publication-operator 0.2.0 is installed in namespace publication-system. Next steps:
 #
 # 1. Wait for the operator to start.
 #

@@ -6,10 +6,10 @@ metadata:
   name: publication-operator
   namespace: "publication-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   podSelector:
@@ -67,10 +67,10 @@ metadata:
   name: publication-operator
   namespace: "publication-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   maxUnavailable: 1
@@ -89,10 +89,10 @@ metadata:
   name: publication-operator
   namespace: "publication-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 automountServiceAccountToken: false
 
@@ -107,9 +107,9 @@ metadata:
     app.kubernetes.io/instance: publication-operator
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: publication-operator
-    app.kubernetes.io/version: 0.1.7
+    app.kubernetes.io/version: 0.2.0
     grafana_dashboard: "1"
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     team: data
   annotations:
     grafana_folder: ClickHouse
@@ -640,10 +640,10 @@ kind: ClusterRole
 metadata:
   name: publication-viewer
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
@@ -661,10 +661,10 @@ kind: ClusterRole
 metadata:
   name: publication-author
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
@@ -682,10 +682,10 @@ kind: ClusterRole
 metadata:
   name: publication-platform
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
@@ -704,10 +704,10 @@ kind: ClusterRole
 metadata:
   name: publication-verdict
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
@@ -724,10 +724,10 @@ kind: ClusterRole
 metadata:
   name: publication-approver
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
@@ -744,10 +744,10 @@ kind: ClusterRole
 metadata:
   name: publication-operator
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
@@ -814,10 +814,10 @@ kind: ClusterRoleBinding
 metadata:
   name: publication-operator
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -835,10 +835,10 @@ metadata:
   name: publication-operator-leader-election
   namespace: "publication-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [coordination.k8s.io]
@@ -857,10 +857,10 @@ metadata:
   name: publication-operator-leader-election
   namespace: "publication-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -879,10 +879,10 @@ metadata:
   name: publication-operator-metrics
   namespace: "publication-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
   annotations:
     prometheus.io/scrape: "true"
@@ -906,10 +906,10 @@ metadata:
   name: publication-operator
   namespace: "publication-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   replicas: 3
@@ -925,8 +925,8 @@ spec:
         app.kubernetes.io/instance: publication-operator
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: publication-operator
-        app.kubernetes.io/version: 0.1.7
-        helm.sh/chart: publication-operator-0.1.7
+        app.kubernetes.io/version: 0.2.0
+        helm.sh/chart: publication-operator-0.2.0
         istio.io/dataplane-mode: none
         kuma.io/sidecar-injection: disabled
         sidecar.istio.io/inject: "false"
@@ -1044,8 +1044,8 @@ metadata:
     app.kubernetes.io/instance: publication-operator
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: publication-operator
-    app.kubernetes.io/version: 0.1.7
-    helm.sh/chart: publication-operator-0.1.7
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: publication-operator-0.2.0
     release: prometheus
 spec:
   groups:
@@ -1180,8 +1180,8 @@ metadata:
     app.kubernetes.io/instance: publication-operator
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: publication-operator
-    app.kubernetes.io/version: 0.1.7
-    helm.sh/chart: publication-operator-0.1.7
+    app.kubernetes.io/version: 0.2.0
+    helm.sh/chart: publication-operator-0.2.0
     release: prometheus
 spec:
   selector:
@@ -1203,10 +1203,10 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: publication-operator-receipts
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   failurePolicy: Fail
@@ -1230,17 +1230,17 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: publication-operator-receipts
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   policyName: publication-operator-receipts
   validationActions: [Deny]
 
 ---
-# publication-operator 0.1.7 is installed in namespace publication-system. Next steps:
+# publication-operator 0.2.0 is installed in namespace publication-system. Next steps:
 #
 # 1. Wait for the operator to start.
 #

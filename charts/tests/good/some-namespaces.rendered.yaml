@@ -6,10 +6,10 @@ metadata:
   name: publication-operator
   namespace: "publication-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 automountServiceAccountToken: false
 
@@ -21,10 +21,10 @@ kind: ClusterRole
 metadata:
   name: publication-viewer
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
@@ -41,10 +41,10 @@ kind: ClusterRole
 metadata:
   name: publication-author
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
@@ -61,10 +61,10 @@ kind: ClusterRole
 metadata:
   name: publication-platform
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
@@ -82,10 +82,10 @@ kind: ClusterRole
 metadata:
   name: publication-verdict
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
@@ -102,10 +102,10 @@ kind: ClusterRole
 metadata:
   name: publication-approver
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
@@ -122,10 +122,10 @@ kind: ClusterRole
 metadata:
   name: publication-operator
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   # Its UID identifies this Kubernetes cluster.
@@ -140,10 +140,10 @@ kind: ClusterRoleBinding
 metadata:
   name: publication-operator
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -161,10 +161,10 @@ metadata:
   name: publication-operator
   namespace: "platform"
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
@@ -227,10 +227,10 @@ metadata:
   name: publication-operator
   namespace: "shop"
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
@@ -293,10 +293,10 @@ metadata:
   name: publication-operator
   namespace: "2026"
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
@@ -359,10 +359,10 @@ metadata:
   name: publication-operator-secrets
   namespace: "platform"
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [""]
@@ -379,10 +379,10 @@ metadata:
   name: publication-operator-leader-election
   namespace: "publication-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [coordination.k8s.io]
@@ -401,10 +401,10 @@ metadata:
   name: publication-operator
   namespace: "platform"
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -422,10 +422,10 @@ metadata:
   name: publication-operator
   namespace: "shop"
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -443,10 +443,10 @@ metadata:
   name: publication-operator
   namespace: "2026"
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -464,10 +464,10 @@ metadata:
   name: publication-operator-secrets
   namespace: "platform"
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -485,10 +485,10 @@ metadata:
   name: publication-operator-leader-election
   namespace: "publication-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -507,10 +507,10 @@ metadata:
   name: publication-operator
   namespace: "publication-system"
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   replicas: 2
@@ -526,8 +526,8 @@ spec:
         app.kubernetes.io/instance: publication-operator
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: publication-operator
-        app.kubernetes.io/version: 0.1.7
-        helm.sh/chart: publication-operator-0.1.7
+        app.kubernetes.io/version: 0.2.0
+        helm.sh/chart: publication-operator-0.2.0
         istio.io/dataplane-mode: none
         kuma.io/sidecar-injection: disabled
         sidecar.istio.io/inject: "false"
@@ -556,7 +556,7 @@ spec:
               app.kubernetes.io/instance: "publication-operator"
       containers:
         - name: operator
-          image: "publication-operator:0.1.7"
+          image: "publication-operator:0.2.0"
           imagePullPolicy: IfNotPresent
           args: [run, --listen, "[::]:8080"]
           env:
@@ -619,10 +619,10 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: publication-operator-receipts
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   failurePolicy: Fail
@@ -646,17 +646,17 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: publication-operator-receipts
   labels:
-    helm.sh/chart: publication-operator-0.1.7
+    helm.sh/chart: publication-operator-0.2.0
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   policyName: publication-operator-receipts
   validationActions: [Deny]
 
 ---
-# publication-operator 0.1.7 is installed in namespace publication-system and watches platform, shop, 2026. Next steps:
+# publication-operator 0.2.0 is installed in namespace publication-system and watches platform, shop, 2026. Next steps:
 #
 # 1. Wait for the operator to start.
 #
