@@ -74,8 +74,15 @@ pub fn view(lines: &str) {
     };
     let aggregates = &AGGREGATES.map(str::to_owned).into();
     let mut method = Method { mapping: Mapping { new, ..Mapping::default() }, ..Method::default() };
-    Backfill { kept: &[].into(), aggregates, accepted: &[].into(), lookups: &[], refusals: Vec::new() }
-        .extend(&mut method, &[view]);
+    Backfill {
+        kept: &[].into(),
+        aggregates,
+        accepted: &[].into(),
+        lookups: &[],
+        replaced: Vec::new(),
+        refusals: Vec::new(),
+    }
+    .extend(&mut method, &[view]);
 }
 
 fn data_type(text: &str) {
