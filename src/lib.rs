@@ -17,9 +17,7 @@ mod environment;
 mod import;
 mod kubernetes;
 mod loader;
-#[doc(hidden)]
 pub mod planner;
-#[doc(hidden)]
 pub mod presentation;
 pub mod receipts;
 mod telemetry;

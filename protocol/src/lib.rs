@@ -1,18 +1,14 @@
 //! The publication protocol: what may be done, when, and what proves it. Pure and total: no I/O, no clock, no
 //! randomness, no SQL client; effects are asked for as values and performed by a thin shell over small ports.
 //!
-//! What is hidden from the documentation is for the operator only, and may change in any release.
-//!
 //! Rule ids (`A-1` … `M`) are those of the protocol's contract; a test names the rule it proves.
-#![warn(missing_docs, unreachable_pub)]
+#![warn(unreachable_pub)]
 
 // Each folder imports only from those above it; tests/layers.rs of the operator checks that.
 pub mod types;
 
-#[doc(hidden)]
 pub mod sql;
 
-#[doc(hidden)]
 pub mod observation;
 
 pub mod record;
@@ -21,12 +17,10 @@ pub mod authority;
 
 pub mod admission;
 
-#[doc(hidden)]
 pub mod strategy;
 
 pub mod placement;
 
-#[doc(hidden)]
 pub mod rebuild;
 
 pub mod verdict;

@@ -36,9 +36,6 @@ pub struct ManifestFile {
 }
 
 /// One file for each kind.
-///
-/// # Errors
-/// Only by a defect of this build.
 pub fn crd_files() -> Result<Vec<ManifestFile>, ManifestError> {
     super::crds()?
         .iter()
@@ -52,17 +49,11 @@ pub fn crd_files() -> Result<Vec<ManifestFile>, ManifestError> {
 }
 
 /// All CRDs as one stream for `kubectl apply -f -`.
-///
-/// # Errors
-/// Only by a defect of this build.
 pub fn crd_stream() -> Result<String, ManifestError> {
     Ok(crd_files()?.into_iter().map(|file| file.content).collect())
 }
 
 /// Writes one file for each kind into `dir`, which is created when missing.
-///
-/// # Errors
-/// When the directory or a file cannot be written.
 pub fn write_crds(dir: &Path) -> Result<Vec<PathBuf>, ManifestError> {
     let failed = |path: &Path| {
         let path = path.to_owned();

@@ -78,9 +78,6 @@ pub(crate) const REQUEST_TABLE_LABEL: &str = "clickhouse.dpone.dev/request-table
 pub(crate) const WITHDRAWN_LABEL: &str = "clickhouse.dpone.dev/withdrawn";
 
 /// The CRDs as they are installed; use these rather than `T::crd()`.
-///
-/// # Errors
-/// When a generated definition is not valid JSON, which would be a defect of this build.
 pub fn crds() -> Result<Vec<CustomResourceDefinition>, serde_json::Error> {
     [
         PublicationCluster::crd(),

@@ -84,9 +84,7 @@ impl Word {
 pub struct Basis {
     /// Database, target and operation; none = the cluster alone.
     pub slot: Option<(String, String, String)>,
-    /// J-1.
     pub evidence: String,
-    /// J-4.
     pub inventory: Option<String>,
 }
 

@@ -49,9 +49,6 @@ pub(super) fn main(args: &Args) -> ExitCode {
 }
 
 /// The page of a code, or the line of a rule or of a word.
-///
-/// # Errors
-/// What to try instead.
 pub fn explain(name: &str) -> Result<Topic, String> {
     if let Some(code) = pages::find(name) {
         let page = Some(page(code).to_owned());

@@ -284,7 +284,6 @@ pub(super) fn for_rebuilds(object: &PublicationCluster, user: &str, operator: &s
 }
 
 /// What the command adds to [`report`] for a `rebuildUser`, with these of its options.
-#[doc(hidden)]
 pub fn for_rebuilds_with(
     object: &PublicationCluster,
     user: &str,
@@ -334,7 +333,6 @@ fn for_query_log(operator: &str) -> Statement {
 }
 
 /// What a `rebuildUser` may do besides copying rows.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy)]
 pub struct Extras {
     pub backfill: bool,

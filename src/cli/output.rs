@@ -25,9 +25,6 @@ pub enum Format {
 }
 
 /// The answer as text. The table is written only when it is wanted.
-///
-/// # Errors
-/// Only by a defect of this build.
 pub fn render<T: Serialize>(
     answer: &T,
     format: Format,

@@ -141,9 +141,6 @@ impl Called {
     }
 
     /// Reads a command line.
-    ///
-    /// # Errors
-    /// What is wrong with it, or the text that was asked for (`--help`).
     pub fn parse(self, words: impl IntoIterator<Item = OsString>) -> Result<Cli, clap::Error> {
         let mut command = self.command();
         let matches = command.try_get_matches_from_mut(words)?;

@@ -114,7 +114,6 @@ pub(super) async fn mutate(
     MutationAnswer { outcome: outcome(mutation, sent.answer), transport_calls: sent.calls }
 }
 
-/// C-5.
 fn outcome(mutation: &Mutation, answer: Answer) -> MutationOutcome {
     match answer {
         Answer::Done { empty: true } => MutationOutcome::Acknowledged,

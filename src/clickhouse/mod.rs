@@ -6,7 +6,6 @@
 //! was running too many queries, or had closed an idle connection.
 
 mod authority;
-#[doc(hidden)]
 pub mod catalog;
 pub(crate) mod conversion;
 pub(crate) mod ddl;
@@ -18,7 +17,6 @@ pub mod rows;
 pub mod scratch;
 pub mod sql;
 mod stack;
-#[doc(hidden)]
 pub mod transport;
 mod value_types;
 pub(crate) mod workload;

@@ -8,7 +8,6 @@ pub trait Read {
     /// What is read, for people.
     const OF: &'static str;
     /// The answer to a long query has a head with heartbeats, and a few rows or an exception that quotes the query.
-    #[doc(hidden)]
     const LONG_ANSWER_BYTES_MAX: u64 = 1 << 20;
 }
 
@@ -34,7 +33,6 @@ macro_rules! rows {
                 /// Who gave it.
                 $vis server: String,
                 $(
-                    #[allow(missing_docs)]
                     $vis $field: $kind,
                 )*
             }
@@ -224,7 +222,6 @@ type Part<T> = Vec<<T as Held>::Columns>;
 pub struct LookRow {
     /// Who gave it.
     pub server: String,
-    #[allow(missing_docs)]
     pub version: String,
     /// [`ClusterViewRow`]
     pub views: Part<ClusterViewRow>,

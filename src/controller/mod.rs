@@ -30,7 +30,6 @@ mod verdict;
 mod work;
 
 pub(crate) use rebuild::last_paused;
-#[doc(hidden)]
 pub use rebuild::standalone::StandaloneRebuild;
 
 use crate::kubernetes::crds;
@@ -88,9 +87,6 @@ pub struct Settings {
 }
 
 /// Runs until SIGTERM or SIGINT, or until leadership is lost.
-///
-/// # Errors
-/// [`RunError`]: at start, or when leadership is lost.
 pub async fn run(settings: Settings) -> Result<(), RunError> {
     let client = Client::try_from(answering(settings.kubernetes, ANSWER_WITHIN))?;
     let listener = health::bind(settings.listen).await?;

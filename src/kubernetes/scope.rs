@@ -20,9 +20,6 @@ pub struct Scope(Option<Arc<BTreeSet<String>>>);
 
 impl Scope {
     /// Of what the command line says; nothing = all namespaces.
-    ///
-    /// # Errors
-    /// More namespaces than can be watched one by one.
     pub fn of(namespaces: Vec<String>) -> Result<Self, String> {
         let namespaces: BTreeSet<String> = namespaces.into_iter().collect();
         match namespaces.len() {
@@ -73,9 +70,6 @@ impl fmt::Display for Scope {
 }
 
 /// One name on the command line.
-///
-/// # Errors
-/// What is wrong with it.
 pub(crate) fn namespace(text: &str) -> Result<String, String> {
     let label = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-';
     let fits = (1..=NAME_BYTES_MAX).contains(&text.len()) && text.bytes().all(label);

@@ -34,7 +34,6 @@ pub struct Seen {
     pub tables: Option<[String; 3]>,
     /// As in [`Report::cluster`].
     pub cluster: Option<String>,
-    ///
     pub names: Option<Names>,
     /// Expected rows.
     pub rows: Option<RowExpectation>,
@@ -214,7 +213,7 @@ fn named(member: &MemberView, shards: &Shards) -> Named {
     Named { name: shards.name_of(member), others }
 }
 
-/// K13: what a statement would wait behind.
+/// What a statement would wait behind.
 fn older(subject: Option<&Subject>, facts: Option<&PreflightAnswer>) -> Vec<Note> {
     let (Some(subject), Some(facts)) = (subject, facts) else { return Vec::new() };
     backlog(&subject.cluster(), &facts.backlog).iter().map(Note::older).collect()

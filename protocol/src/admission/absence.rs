@@ -20,7 +20,6 @@ use std::collections::BTreeSet;
 
 /// An `AllowUnreachable` verdict.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct Excuse {
     /// UID of the object.
     pub uid: String,
@@ -51,9 +50,6 @@ pub(crate) struct Absence {
 
 impl Absence {
     /// The members of the record that did not answer this read. `kept` is the table to restore.
-    ///
-    /// # Errors
-    /// Why the rollback needs them.
     pub(crate) fn of(
         record: &Record,
         kept: &Retained,

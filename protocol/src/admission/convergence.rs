@@ -56,7 +56,7 @@ impl Judge<'_> {
                 self.findings.push(Rule::B8.waits(ErrorCode::CandidateNotConverged, message));
             }
             let Some(health) = &answer.health else { continue };
-            // K08: too few may still come. One too many is somebody else's or nobody's any more, which no waiting mends:
+            // Too few may still come. One too many is somebody else's or nobody's any more, which no waiting mends:
             // preflight says whose, D-1 looks again.
             let own = Health {
                 total_replicas: health.total_replicas.min(expected),

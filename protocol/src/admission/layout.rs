@@ -119,7 +119,7 @@ impl<'a> Layout<'a> {
         })
     }
 
-    /// K27: what differs, and who has which, for a person who has to put it right. Texts of definitions are not shown.
+    /// What differs, and who has which, for a person who has to put it right. Texts of definitions are not shown.
     fn who_has_what(&self, held: &[Held<'_>], first: &GenerationIdentity, in_one_shard: bool) -> String {
         let mut parts: BTreeSet<Part> = held.iter().flat_map(|(_, other)| first.differs_in(other)).collect();
         if !in_one_shard {

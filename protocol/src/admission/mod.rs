@@ -1,16 +1,13 @@
 //! The checks that a publication must pass before it changes anything. [`crate::admission::revalidation`] checks again just
 //! before the statement is sent. Rules B-1 to B-8.
 
-#[doc(hidden)]
 pub mod absence;
 pub mod activity;
-#[doc(hidden)]
 pub mod age;
 pub mod checks;
 mod convergence;
 pub mod distribution;
 mod layout;
-#[doc(hidden)]
 pub mod leftover;
 pub(crate) mod new_table;
 pub mod partitions;
@@ -18,11 +15,9 @@ pub mod placed;
 pub mod preflight;
 pub(crate) mod rebuild;
 pub mod references;
-#[doc(hidden)]
 pub mod retention;
 pub mod revalidation;
 mod terms;
-#[doc(hidden)]
 pub mod writes;
 
 use crate::observation::database::{LAZY_TABLES, ReplicatedDatabase, is_replicated};
@@ -48,7 +43,6 @@ pub use terms::Terms;
 
 /// What PREPARED binds, member by member (P-3).
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct Admitted {
     /// The members.
     pub inventory: Inventory,
@@ -106,9 +100,6 @@ impl Admitted {
 }
 
 /// Judges the facts of one admission. All findings are given, worst first; `Ok` only when there is none.
-///
-/// # Errors
-/// The findings.
 pub fn admit(
     names: &Names,
     rows: RowExpectation,
@@ -154,9 +145,6 @@ pub fn admit(
 }
 
 /// B-1, B-2: the inventory that all members agree on, from a complete answer only.
-///
-/// # Errors
-/// The finding that stands against it.
 pub fn inventory(cluster: &str, declared: bool, answer: &MembersAnswer) -> Result<Inventory, Finding> {
     if let Some(finding) = read_failures(&answer.failures) {
         return Err(finding);
@@ -203,7 +191,6 @@ impl<'a> Judge<'a> {
         }
     }
 
-    /// B-3.
     fn databases(&mut self) {
         for (member, answer) in self.members() {
             let engine = answer.database_engine.as_deref();
@@ -231,7 +218,7 @@ impl<'a> Judge<'a> {
         if facts.iter().all(|(_, fact)| **fact == TableFact::Absent) {
             return None;
         }
-        // K04: the target is renamed too, by the exchange and again by the retire step.
+        // The target is renamed too, by the exchange and again by the retire step.
         for (member, fact) in &facts {
             if let Some(macros) = refused_macro(fact) {
                 let message = format!(
@@ -334,7 +321,7 @@ fn why_no_generation(found: &NotAGeneration) -> String {
     }
 }
 
-/// K04: a macro in the path argument that makes the server refuse every rename.
+/// A macro in the path argument that makes the server refuse every rename.
 fn refused_macro(fact: &TableFact) -> Option<&str> {
     let TableFact::Generation { path_macros, .. } = fact else { return None };
     path_macros.iter().map(String::as_str).find(|m| matches!(*m, "{table}" | "{database}"))

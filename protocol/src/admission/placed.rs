@@ -19,7 +19,6 @@ const RECLAIM_OR_CREATE: &str = "Have the platform run `kubectl publication recl
 
 /// What the members' answer shows of a placed table. The default is that of a table on every member.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct Located {
     /// The members that take no part in the publication.
     pub others: Others,

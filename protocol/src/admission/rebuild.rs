@@ -24,7 +24,6 @@ pub(crate) struct Gate {
 
 impl Terms {
     /// Makes these the terms of a rebuild's publication. It is refused until [`Self::read_rebuild`] has found the record.
-    #[doc(hidden)]
     pub fn for_rebuild(&mut self, uid: String) {
         const RETAIN_SECONDS: u64 = 86_400;
         self.rebuild = Some(Gate { uid, record: None });
@@ -33,10 +32,6 @@ impl Terms {
     }
 
     /// Takes the rebuild's record from the newest answer. An old one does no harm, because the last check reads it again.
-    ///
-    /// # Errors
-    /// No replica answered, or the record does not decode.
-    #[doc(hidden)]
     pub fn read_rebuild(
         &mut self,
         owner: &Owner,

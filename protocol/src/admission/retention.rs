@@ -26,9 +26,6 @@ impl Retention {
 }
 
 /// The generation that a rollback restores; none for another publication.
-///
-/// # Errors
-/// The finding that keeps the operation from taking the record. `GENERATION_NOT_RETAINED` is final.
 pub(crate) fn restored<'a>(
     names: &Names,
     asked: &Retention,

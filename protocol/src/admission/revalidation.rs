@@ -74,7 +74,6 @@ pub fn revalidate(
     }
 }
 
-/// K08.
 fn extra_replica(admitted: &Admitted, answer: &MembersAnswer) -> Option<Finding> {
     let groups = admitted.groups();
     groups.iter().find_map(|group| {

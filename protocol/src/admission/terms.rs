@@ -4,12 +4,10 @@ use super::checks::CheckTerms;
 
 /// The default is the plain swap of a whole table, without checks or retention.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct Terms {
     /// P-5: `distributeBy.table`.
     pub distribute_by: Option<String>,
     /// B-7: the schema digest that the target had when the candidate was copied from it.
-    #[doc(hidden)]
     pub copied_from: Option<String>,
     /// P-2: `rows.allowEmptyShards`.
     pub allow_empty_shards: bool,
@@ -28,19 +26,14 @@ pub struct Terms {
     /// T-1: `partitions` and `emptyPartitions`.
     pub partitions: super::partitions::PartitionTerms,
     /// `staleCandidates: Refuse`.
-    #[doc(hidden)]
     pub refuses_stale: bool,
     /// `targetWrites: Refuse`.
-    #[doc(hidden)]
     pub refuses_writes: bool,
     /// `discardWrites`.
-    #[doc(hidden)]
     pub discards_writes: bool,
     /// H-2: `invocationId`, from which the operation's id in another Kubernetes cluster follows.
-    #[doc(hidden)]
     pub invocation: Option<String>,
     /// the `AllowUnreachable` verdicts that name this rollback.
-    #[doc(hidden)]
     pub excuses: Vec<super::absence::Excuse>,
     /// Y-6: `rebuild`.
     pub(crate) rebuild: Option<super::rebuild::Gate>,

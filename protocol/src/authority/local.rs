@@ -8,7 +8,6 @@ pub use crate::sql::local::Local;
 
 /// One statement and its destination.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct LocalOrder {
     /// Where it goes.
     pub server: ServerUuid,
@@ -40,7 +39,6 @@ impl LocalPermit {
 
 /// What became of a statement for one server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub enum LocalOutcome {
     /// The server acknowledged it.
     Done,
@@ -56,7 +54,6 @@ pub enum LocalOutcome {
 
 /// `SYSTEM SYNC REPLICA … LIGHTWEIGHT`: waits until a replica has the data that was in its log. It needs no permit.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct SyncAsk {
     /// The replica's server.
     pub server: ServerUuid,

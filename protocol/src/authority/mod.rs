@@ -3,7 +3,6 @@
 
 pub mod control_table;
 pub mod local;
-#[doc(hidden)]
 pub mod read;
 pub mod refusal;
 
@@ -251,7 +250,6 @@ pub struct DispatchPermit {
 impl DispatchPermit {
     /// G-3: whether `max_table_size_to_drop` must not stop this DROP. It drops a partition source, whose rows are in the target
     /// now, or a retained table whose limit has been applied already.
-    #[doc(hidden)]
     pub fn lifts_drop_limit(&self) -> bool {
         self.lifts_drop_limit
     }
@@ -292,9 +290,6 @@ impl DispatchPermit {
     }
 
     /// C-12: called right before the statement is written; gives the permit back when it is too old by either clock.
-    ///
-    /// # Errors
-    /// The permit itself, not spent.
     pub fn redeem(self, now: Now) -> Result<Redeemed, Self> {
         if is_expired(self.begun, now) {
             return Err(self);
@@ -303,7 +298,6 @@ impl DispatchPermit {
     }
 }
 
-/// C-12.
 fn is_expired(begun: Now, now: Now) -> bool {
     let late = |now: u64, begun: u64| now.checked_sub(begun).is_none_or(|age| age > DISPATCH_PERMIT_MS_MAX);
     late(now.boot_ms, begun.boot_ms) || late(now.wall_ms, begun.wall_ms)

@@ -41,7 +41,6 @@ const BEFORE_ENQUEUEING: [Listed; 9] = [
 
 /// A complete error response to a distributed statement, with ClickHouse's code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub enum ErrorResponse {
     /// The server that received the statement raised the error.
     Own(u32),

@@ -1,4 +1,4 @@
-//! K13, K07: why a dispatched statement does not progress, for people. Pure, and it decides nothing: whatever it says, the
+//! Why a dispatched statement does not progress, for people. Pure, and it decides nothing: whatever it says, the
 //! one statement is waited for and never sent again (F).
 
 use crate::authority::read::AuthorityRead;

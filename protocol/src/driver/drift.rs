@@ -8,7 +8,6 @@ use std::collections::BTreeMap;
 
 /// What the last completed publication made of a target.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Published {
     /// Its database.
     pub database: String,
@@ -26,7 +25,6 @@ pub struct Published {
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, strum::IntoStaticStr, strum::VariantArray,
 )]
-#[non_exhaustive]
 pub enum Difference {
     /// The member has no table of this name, or hides it from the operator's user.
     Missing,

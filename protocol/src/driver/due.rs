@@ -6,7 +6,6 @@ use crate::types::limits::{RETAINED_MAX, SET_STANDSTILL_MS, STAGED_GRACE_MS};
 
 /// What the operator knows of a target beside its record.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct Upkeep {
     /// The candidate names of the target's unfinished rollbacks.
     pub wanted: Vec<String>,

@@ -65,9 +65,6 @@ impl Intent {
     }
 
     /// PREPARED, for a free slot or over a final one (C-2, C-8, H-3).
-    ///
-    /// # Errors
-    /// A finding of B-7 or C-9, or `INTERNAL_INVARIANT`.
     pub(crate) fn prepare(
         &self,
         over: Option<&Slot>,

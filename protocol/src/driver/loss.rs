@@ -41,9 +41,6 @@ pub struct Borne {
 
 /// The field names a root that is lost: the cluster's own, or one that an unresolved object has shown. The facade is
 /// gone from every member, so what any of them rests on is gone.
-///
-/// # Errors
-/// Nothing was accepted, or another root; the finding says which ones are lost.
 pub fn accepted(field: &str, lost: &BTreeSet<RootId>) -> Result<RootId, Finding> {
     let shown: Vec<String> = lost.iter().map(ToString::to_string).collect();
     let gone = format!("the control table with root {} is gone from every replica", shown.join(", "));
@@ -62,9 +59,6 @@ pub fn accepted(field: &str, lost: &BTreeSet<RootId>) -> Result<RootId, Finding>
 
 /// What is still to be given up after `root` was: the cluster's own root, or one of an unresolved object. A new root is
 /// drawn when each of them was named.
-///
-/// # Errors
-/// It names the next one.
 pub fn all_given_up(root: RootId, known: Option<RootId>, others: &[(String, RootId)]) -> Result<(), Finding> {
     let next = match others.first() {
         Some((object, shown)) => format!("{object} is unfinished and used another root, {shown}"),
@@ -80,9 +74,6 @@ pub fn all_given_up(root: RootId, known: Option<RootId>, others: &[(String, Root
 }
 
 /// Whether what relied on lost records may end Failed: all that a late statement could do is nothing.
-///
-/// # Errors
-/// What stands against it: entries by name, tables by member, objects.
 pub fn may_end(relying: &[Relying], queue: &[QueueRow], tables: &[Borne]) -> Result<(), Finding> {
     let unfinished: BTreeSet<&str> =
         queue.iter().filter(|row| is_open(row)).map(|row| row.entry.as_str()).collect();
@@ -134,9 +125,6 @@ fn some(names: impl ExactSizeIterator<Item = String>) -> String {
 
 /// Whether the record of an unresolved object is lost although the facade is there (F-2). `since` is kept between looks:
 /// since when members show less than the object (C-13).
-///
-/// # Errors
-/// It cannot be told yet.
 pub fn is_lost(
     intent: &Intent,
     read: &AuthorityRead,

@@ -6,7 +6,6 @@ mod cas;
 pub mod diagnose;
 pub mod drift;
 mod due;
-#[doc(hidden)]
 pub mod examination;
 pub mod intent;
 pub mod loss;
@@ -14,15 +13,12 @@ mod memory;
 mod moves;
 pub mod placement;
 pub mod ports;
-#[doc(hidden)]
 pub mod prune;
 mod publication;
 pub mod publisher;
-#[doc(hidden)]
 pub mod rebuild;
 pub(crate) mod reconcile;
 mod record_read;
-#[doc(hidden)]
 pub mod recreated;
 pub mod repair;
 pub mod set;

@@ -95,7 +95,6 @@ impl PlannedMove {
             check_size(&record)?;
         }
         if exists && self.to == Destination::Dropped {
-            // N-4.
             let unfit = strategy::cleanup_findings(&record, Classification::Cleanup, answer);
             unfit.into_iter().next().map_or(Ok(()), Err)?;
         }

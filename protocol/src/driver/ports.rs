@@ -24,7 +24,6 @@ use crate::types::identity::{CorrelationToken, Random, RootId, ServerUuid};
 
 /// What is wanted beside a read of the tables.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Beside {
     /// The running writes, which are read before the tables (N-2).
     pub activity: bool,
@@ -38,7 +37,6 @@ pub struct Beside {
 
 /// The tables, and what was read beside them.
 #[derive(Debug, Default)]
-#[allow(missing_docs)]
 pub struct FirstReads {
     pub members: MembersAnswer,
     pub activity: Option<ActivityAnswer>,
@@ -132,7 +130,7 @@ pub trait Ddl {
         cluster: &str,
         tokens: &[CorrelationToken],
     ) -> impl Future<Output = Result<Vec<QueueRow>, ReadFailure>> + Send;
-    /// K13: what the cluster's hosts have not finished, of any token: one more scan, made only for a diagnosis.
+    /// What the cluster's hosts have not finished, of any token: one more scan, made only for a diagnosis.
     fn backlog(&self, cluster: &str) -> impl Future<Output = Result<Vec<Backlog>, ReadFailure>> + Send;
     /// N-6: like [`Self::scan`], on exactly this server.
     fn scan_on(

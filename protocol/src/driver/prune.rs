@@ -66,9 +66,6 @@ impl Prunable {
 
 impl<C: ControlTable, K: Catalog, E: Environment> Pruner<'_, C, K, E> {
     /// Only reads. `mentions` are those of the table's database.
-    ///
-    /// # Errors
-    /// Why the table is kept. A finding that waits may pass by itself.
     pub async fn examine(&self, table: &Leftover, mentions: &[Mention]) -> Result<Prunable, Finding> {
         table.check_unwanted(mentions, self.min_age_seconds)?;
         self.check_no_target(&table.names).await?;
@@ -76,10 +73,6 @@ impl<C: ControlTable, K: Catalog, E: Environment> Pruner<'_, C, K, E> {
     }
 
     /// The same for a table with a retired name, which new servers may have brought along.
-    ///
-    /// # Errors
-    /// Why the table is kept. A finding that waits may pass by itself.
-    #[doc(hidden)]
     pub async fn examine_retired(&self, table: &Leftover) -> Result<Prunable, Finding> {
         let read = self.control.read_all(MEMBERSHIP_KEY).await;
         self.plan(table, Some(&Followed::of(agreed_row(self.root, &read)?))).await
@@ -157,9 +150,6 @@ impl<C: ControlTable, K: Catalog, E: Environment> Pruner<'_, C, K, E> {
     }
 
     /// Takes the record. From then on the upkeep drops the table, so the caller must wake it whatever the result is.
-    ///
-    /// # Errors
-    /// Why the write is not verified. None: it was sent more than once, and the operator must halt (C-4).
     pub async fn take(&self, Prunable { over, write, server }: &Prunable) -> Result<(), Option<Finding>> {
         let written = cas::write(self.control, server, over.as_ref(), write.clone(), self.environment.now());
         written.await.map(drop).map_err(cas::reason_to_wait)

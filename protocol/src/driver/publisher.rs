@@ -29,7 +29,6 @@ pub struct Ports<'a, C, K, D, O, E> {
 }
 
 /// [`Ports`] under one name, so that a function need not list its five types.
-#[allow(missing_docs)]
 pub trait AllPorts {
     type Control: ControlTable;
     type Catalog: Catalog;

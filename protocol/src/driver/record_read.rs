@@ -27,9 +27,6 @@ pub(crate) struct SlotRead {
 }
 
 /// Judges a read. `stale_ms` = for how long members have disagreed.
-///
-/// # Errors
-/// The finding that stands against using the slot.
 pub(crate) fn read_record(intent: &Intent, read: &AuthorityRead, stale_ms: u64) -> Result<SlotRead, Finding> {
     let missing = read_failures(&read.failures);
     still_there(intent.root, read)?;

@@ -24,7 +24,6 @@ pub(super) fn earlier_operation(intent: &Intent, slot: &Slot) -> Option<Digest> 
 
 /// A completed operation that only the history of the record still has.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct Listed {
     /// Its entry.
     pub entry: Recent,

@@ -43,7 +43,6 @@ pub struct Remembered {
 
 /// The result of [`pass`].
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct Outcome {
     /// `Succeeded` means that nothing is due now. [`Report::requeue`] says when to look again.
     pub report: Report,

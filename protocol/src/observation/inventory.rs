@@ -208,9 +208,6 @@ impl Inventory {
     /// Forms the inventory that every member's own view agrees on (B-1, B-2).
     ///
     /// `declared_internal_replication` counts only where the catalog lacks the column.
-    ///
-    /// # Errors
-    /// The first rule that fails; a partial answer is never evidence.
     pub fn agree(
         cluster: &str,
         views: &[MemberView],
@@ -223,7 +220,7 @@ impl Inventory {
                 return Err(InventoryError::SameServerTwice { server, missing });
             }
         }
-        // K07: a server that knows nothing of the cluster is named, not taken for the standard.
+        // A server that knows nothing of the cluster is named, not taken for the standard.
         let Some((known, rows)) = by_server.iter().find(|(_, rows)| !rows.is_empty()) else {
             return Err(InventoryError::UnknownCluster(cluster.to_owned()));
         };

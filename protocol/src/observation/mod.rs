@@ -13,6 +13,5 @@ pub mod partitions;
 pub mod parts;
 pub mod queue;
 pub mod rebuild;
-#[doc(hidden)]
 pub mod replication_queue;
 pub mod unread;

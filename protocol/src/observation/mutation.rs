@@ -1,5 +1,4 @@
 //! Y-3, Y-15: the finished mutations of a table, as `system.mutations` shows them to a rebuild.
-#![allow(missing_docs)]
 
 use super::parts::{Ends, Part};
 use crate::sql::parse::tokenize;

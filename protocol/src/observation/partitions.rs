@@ -15,7 +15,6 @@ use std::collections::BTreeMap;
 
 /// What to read of every member, each at its own endpoint.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct PartitionAsk {
     /// Database of the tables.
     pub database: String,
@@ -23,7 +22,6 @@ pub struct PartitionAsk {
     pub target: String,
     /// The table with the new partitions.
     pub source: String,
-    /// T-5.
     pub twin: Option<String>,
     /// The listed partitions.
     pub partitions: Vec<String>,
@@ -36,10 +34,8 @@ pub struct PartitionAsk {
     /// T-4: whether to look for parts that the target shares with the source.
     pub links: bool,
     /// T-2: whether to read [`PartedTable::zones`].
-    #[doc(hidden)]
     pub zones: bool,
     /// Whether to read [`MemberPartitions::outdated`].
-    #[doc(hidden)]
     pub outdated: bool,
     /// T-2: whether to read [`MemberPartitions::deadlines`], which scans the columns of the TTLs in the source.
     pub deadlines: bool,
@@ -61,7 +57,6 @@ impl PartitionAsk {
 
 /// The active parts of one partition that have rows.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct Parts {
     /// Without FINAL.
     pub rows: u64,
@@ -72,21 +67,17 @@ pub struct Parts {
     /// The highest block number or mutation version.
     pub highest: i64,
     /// A mutation has not reached all of them.
-    #[doc(hidden)]
     pub mutating: bool,
     /// A lightweight update of them exists only as a patch part.
-    #[doc(hidden)]
     pub patched: bool,
 }
 
 /// One table on one member.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct PartedTable {
     /// Name of its engine.
     pub engine: String,
     /// Its engine clause, with keys and settings.
-    #[doc(hidden)]
     pub engine_full: String,
     /// Its storage policy.
     pub storage_policy: String,
@@ -95,7 +86,6 @@ pub struct PartedTable {
     /// Name and type of each column.
     pub columns: Vec<(String, String)>,
     /// Name and time zone of each column that a key may depend on, and whose type names no zone.
-    #[doc(hidden)]
     pub zones: Vec<(String, String)>,
     /// By id. A partition without rows is left out.
     pub partitions: BTreeMap<String, Parts>,
@@ -107,7 +97,6 @@ pub struct PartedTable {
 
 impl PartedTable {
     /// Notes what `create_table_query` and `sampling_key` say.
-    #[doc(hidden)]
     pub fn define(&mut self, create_query: &str, sampling_key: &str) {
         self.elements = table_elements(create_query).zip(tokenize(sampling_key)).map(|(elements, key)| {
             let [elements, key] = [elements, key].map(|tokens| fingerprint(&without_redundant(&tokens)));
@@ -183,7 +172,6 @@ pub struct PartDeadline {
 
 /// What the target's replication log in Keeper still holds.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct TableLog {
     /// The number of every entry.
     pub entries: Vec<u64>,
@@ -193,18 +181,15 @@ pub struct TableLog {
 
 /// What one member answered.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct MemberPartitions {
     /// The live table.
     pub target: PartedTable,
     /// The table with the new partitions.
     pub source: PartedTable,
-    /// T-5.
     pub twin: PartedTable,
     /// The target's engine clause, with a Keeper path that depends on the new table's UUID. Empty if the target's own will do.
     pub twin_engine: String,
     /// `index_granularity_bytes` is 0 for a table that does not set it.
-    #[doc(hidden)]
     pub fixed_granules: bool,
     /// The target's replica is read-only, or has no Keeper session.
     pub readonly: bool,
@@ -219,7 +204,6 @@ pub struct MemberPartitions {
     /// Parts of the target, outdated ones too, with the files of a part of the source: partition id, block number and rows.
     pub links: Vec<(String, i64, u64)>,
     /// For each listed partition of the target, the lowest block number of its inactive parts that have rows and are still on disk.
-    #[doc(hidden)]
     pub outdated: BTreeMap<String, i64>,
     /// See [`PartitionAsk::deadlines`].
     pub deadlines: Vec<PartDeadline>,
@@ -235,7 +219,6 @@ impl MemberPartitions {
 
 /// What all members answered.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct PartitionAnswer {
     /// Every answer.
     pub members: Vec<(ServerUuid, MemberPartitions)>,

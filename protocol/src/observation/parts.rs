@@ -1,5 +1,4 @@
 //! Y-2, Y-3: the parts of a table, as `system.parts` and `system.mutations` show them to a rebuild.
-#![allow(missing_docs)]
 
 use crate::types::canonical::{Canonical, Digest};
 use serde::{Deserialize, Serialize};

@@ -1,5 +1,4 @@
 //! Describes what a rebuild reads of its tables on every server.
-#![allow(missing_docs)]
 
 use super::failure::ReadFailure;
 use super::parts::Parts;

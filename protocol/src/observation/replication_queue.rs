@@ -7,7 +7,6 @@ use crate::types::server_error::{NOT_ENOUGH_SPACE, server_error};
 /// The error with which entries of one table keep failing on one replica. The server's message can contain row values, so
 /// only its code is read.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct QueueError {
     /// The label of the replica's endpoint.
     pub replica: String,

@@ -12,7 +12,6 @@ use std::cmp::Reverse;
 
 /// Which replicas a TablePlacement selects.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Wish {
     /// So many in each shard.
     Copies(u32),
@@ -22,7 +21,6 @@ pub enum Wish {
 
 /// What a pass works towards.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Goal {
     /// The target is on the selected replicas.
     Place {

@@ -10,7 +10,6 @@ use std::fmt;
 
 /// Which tables to read, on each member at its own endpoint.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct CopiesAsk {
     /// Cluster name.
     pub cluster: String,
@@ -33,7 +32,6 @@ pub struct CopiesAnswer {
 
 /// What one member answered.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct MemberCopies {
     /// Who.
     pub server_uuid: ServerUuid,
@@ -72,7 +70,6 @@ impl MemberCopies {
 
 /// One table on one member.
 #[derive(Clone)]
-#[non_exhaustive]
 pub struct Found {
     /// What it is.
     pub fact: TableFact,

@@ -18,7 +18,6 @@ const ENGINES: [&str; 8] = [
 
 /// One statement for the platform to run.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Grant {
     /// Its text, without a semicolon.
     pub sql: String,

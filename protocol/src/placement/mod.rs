@@ -9,7 +9,6 @@ mod facts;
 mod grants;
 mod join;
 mod names;
-#[doc(hidden)]
 pub mod new_server;
 pub(crate) mod outdated;
 mod parts;

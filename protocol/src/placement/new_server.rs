@@ -11,7 +11,6 @@ pub type Remedy = Result<Vec<(ServerUuid, Local)>, &'static str>;
 
 impl CopiesAsk {
     /// Every table whose name begins with this one's, so also a target's candidates.
-    #[doc(hidden)]
     pub fn beginning_with(cluster: &str, table: &TableName) -> Self {
         let TableName { database, table } = table.clone();
         Self { cluster: cluster.to_owned(), database, prefixes: vec![table.clone()], table }

@@ -2,7 +2,6 @@
 
 /// An active data part.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[non_exhaustive]
 pub struct Part {
     /// Its partition's id.
     pub partition: String,

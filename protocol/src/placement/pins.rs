@@ -7,9 +7,6 @@ use crate::types::finding::Finding;
 use crate::types::rule::Rule;
 
 /// Refuses an inventory that lacks a pinned replica of this record. A new server at its host and port keeps the pin.
-///
-/// # Errors
-/// The finding, which names the table and the replica.
 pub fn keeps_pins(record: &Record, inventory: &Inventory) -> Result<(), Finding> {
     let held =
         record.extension.placement.iter().filter(|placement| placement.pinned).flat_map(|it| &it.holders);

@@ -13,7 +13,6 @@ const UNIQUE: &str = "xxxxxxxxxx";
 
 /// One statement of a transition.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Planned {
     /// Where it runs.
     pub member: Member,
@@ -25,7 +24,6 @@ pub struct Planned {
 
 /// What a planned statement does.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Step {
     /// A statement under a permit.
     Send(Local),

@@ -4,7 +4,6 @@
 //!
 //! Start reading at `method`, which is the whole plan for one copy. Each folder imports only from those above it, which
 //! `tests/layers.rs` checks.
-#![allow(missing_docs)]
 
 pub mod table;
 

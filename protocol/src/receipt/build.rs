@@ -25,7 +25,6 @@ pub struct Scene<'a> {
     pub states: &'a BTreeMap<ServerUuid, MemberState>,
     /// F.
     pub class: Option<Classification>,
-    /// J-1.
     pub evidence: Option<Digest>,
     /// What the operator saw before.
     pub history: Vec<Look>,

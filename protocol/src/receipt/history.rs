@@ -20,7 +20,6 @@ pub struct Look {
     pub phase: Phase,
     /// F: what led to this version, or what was found at it.
     pub classification: Option<String>,
-    /// F-3.
     pub cause: Option<String>,
     /// J-1: of an observation.
     pub evidence: Option<Digest>,

@@ -10,7 +10,6 @@ mod history;
 mod live;
 mod seen;
 mod set;
-#[doc(hidden)]
 pub mod verify;
 
 pub use crate::record::account::{Account, Sent, account};

@@ -19,9 +19,7 @@ pub struct Observed {
     pub version: u64,
     /// F.
     pub classification: Option<String>,
-    /// F-3.
     pub cause: Option<String>,
-    /// J-1.
     pub evidence: Option<Digest>,
     /// Every bound member.
     pub members: Vec<SeenMember>,

@@ -11,7 +11,6 @@ const SET_SCHEMA: u32 = 3;
 
 /// The receipt of a set.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct SetReceipt {
     /// Always 3.
     pub schema: u32,
@@ -47,9 +46,6 @@ impl SetReceipt {
     }
 
     /// Reads a document strictly; whether it holds is for [`verify_set`].
-    ///
-    /// # Errors
-    /// The flaw that makes it unreadable.
     pub fn parse(text: &str) -> Result<Self, Flaw> {
         let Unchecked { schema, digest, tables } = serde_json::from_str(text).map_err(|error| {
             Flaw::new("NotADocument", format!("this is not the receipt of a set: {error}"))

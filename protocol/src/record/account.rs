@@ -13,7 +13,6 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Account {
-    ///
     pub operation: Digest,
     /// H.
     pub phase: Phase,
@@ -29,9 +28,7 @@ pub struct Account {
     pub rows: RowExpectation,
     /// Counted rows.
     pub row_count: u64,
-    ///
     pub plan_digest: Digest,
-    ///
     pub inventory_digest: Digest,
     /// The bound members.
     pub members: Vec<Member>,
@@ -70,7 +67,6 @@ pub struct Sent {
     /// D-5: the statement timeout that it was sent under; none = an older operator did not keep it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub timeout_ms: Option<u64>,
-    /// D-4.
     pub entry: Option<Binding>,
     /// D-6: code by member, or their digest.
     pub result: Option<Receipt>,

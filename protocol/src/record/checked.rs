@@ -9,8 +9,6 @@ use serde::{Deserialize, Serialize};
 )]
 #[serde(rename_all = "camelCase")]
 #[strum(serialize_all = "camelCase")]
-#[allow(missing_docs)] // The fields of `spec.checks[]`.
-#[non_exhaustive]
 pub enum CheckKind {
     Unique,
     NotNull,
@@ -24,7 +22,6 @@ pub enum CheckKind {
 
 /// How a check ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, strum::IntoStaticStr)]
-#[non_exhaustive]
 pub enum CheckOutcome {
     /// It has no result yet for this content.
     Running,
@@ -41,7 +38,6 @@ pub enum CheckOutcome {
 /// The result of one check.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct CheckResult {
     /// From the spec.
     pub name: String,
@@ -77,7 +73,6 @@ impl CheckResult {
 /// A PublicationApproval that names the publication.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Approval {
     /// Name of the object.
     pub name: String,
@@ -97,7 +92,6 @@ impl Approval {
 /// What an operation had passed when it took the record.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Checked {
     /// digest of the operation, the identities and the content version that the results are about.
     pub binding: Digest,

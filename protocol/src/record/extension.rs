@@ -14,7 +14,6 @@ use serde::{Deserialize, Serialize};
 /// Audit receipts show it as it serialises, and their digests cover that. So a field is left out while it is empty.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Extension {
     /// Each member's tables, in the order of the inventory. The payload has those of the first member. Empty when every
     /// member has the same.
@@ -98,7 +97,6 @@ impl MemberTables {
 /// A replaced generation that stays under its retired name.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Retained {
     /// The operation that replaced it.
     pub operation: Digest,

@@ -2,7 +2,6 @@
 //! `v1` or `v2`. Section C of the protocol.
 
 mod absent;
-#[doc(hidden)]
 pub mod account;
 mod checked;
 mod codec;
@@ -11,7 +10,6 @@ mod extension;
 mod partial;
 mod placed;
 mod placement;
-#[doc(hidden)]
 pub mod rebuild;
 mod references;
 pub(crate) mod repair;
@@ -109,9 +107,7 @@ pub struct Dispatch {
     /// D-5: the statement timeout that it was sent under; none = written before it was kept.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub timeout_ms: Option<u64>,
-    /// D-4.
     pub entry: Option<Binding>,
-    /// D-6.
     pub receipt: Option<Receipt>,
     /// J-3: a verdict ended the fence of this unaccounted epoch.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -217,9 +213,7 @@ pub struct Payload {
     pub rows: RowExpectation,
     /// Counted rows.
     pub row_count: u64,
-    ///
     pub plan_digest: Digest,
-    ///
     pub inventory_digest: Digest,
     /// The members bound by PREPARED.
     pub inventory: Inventory,
@@ -269,7 +263,6 @@ pub struct Record {
 pub struct Slot {
     /// The record.
     pub record: Record,
-    /// C-1.
     pub version: u64,
 }
 

@@ -22,7 +22,6 @@ const TWIN_BYTES_MAX: usize = 400;
 /// The partitions of an operation, and how far it is.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Partial {
     /// Their ids.
     pub partitions: Vec<String>,
@@ -99,7 +98,6 @@ pub(crate) struct Mark {
 /// A table with hard links to the old partitions (T-5).
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Twin {
     /// A retired name.
     pub name: String,
@@ -126,7 +124,6 @@ impl Partial {
     }
 
     /// How many partitions are known to be replaced in every replica group, until the record is COMMITTED.
-    #[doc(hidden)]
     pub fn replaced(&self) -> usize {
         let is_done =
             |at: &usize| self.groups.iter().all(|it| it.marks.get(*at).is_some_and(|mark| mark.replaced));

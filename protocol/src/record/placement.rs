@@ -13,7 +13,6 @@ use serde::{Deserialize, Serialize};
 /// Which replicas hold a table. Every later operation inherits it unchanged. A table without one is on every replica.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Placement {
     /// The replicas that must have the table, as they were when the placement was finalized.
     pub holders: Vec<Member>,
@@ -28,7 +27,6 @@ pub struct Placement {
 /// What a transition works towards. Its servers are those of the record's inventory.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Transition {
     /// V-4: the candidate that it brings to the target's replicas. None if it moves the target itself.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -53,7 +51,6 @@ pub struct Transition {
 /// A former holder that is gone for good.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Lost {
     /// Which.
     pub server: ServerUuid,

@@ -12,7 +12,6 @@ use serde::{Deserialize, Serialize};
 /// A foreign key from a record's target to another table.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Reference {
     /// Unique among the references of the child.
     pub name: String,
@@ -34,7 +33,6 @@ impl Reference {
 /// The references from and to a target.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct References {
     /// What the live table declared when the operation began.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -53,7 +51,6 @@ pub struct References {
 /// what an operation's orphan scans are bound to.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Scanned {
     /// Digest of the references, and of the tables on both sides.
     pub binding: Digest,

@@ -21,7 +21,6 @@ const SUFFIX_DIGITS: usize = 16;
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, strum::IntoStaticStr, strum::EnumString,
 )]
-#[non_exhaustive]
 pub enum Direction {
     /// The new one.
     Finish,
@@ -31,7 +30,6 @@ pub enum Direction {
 
 /// Who chose the direction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, strum::IntoStaticStr)]
-#[non_exhaustive]
 pub enum Orderer {
     /// `recovery: Automatic`.
     Operator,
@@ -43,7 +41,6 @@ pub enum Orderer {
 
 /// What a step does on its replicas.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, strum::IntoStaticStr)]
-#[non_exhaustive]
 pub enum RepairAction {
     /// renames the candidate name to `to`.
     Fence,
@@ -60,7 +57,6 @@ pub enum RepairAction {
 /// The statements that one CAS permitted.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct RepairStep {
     /// What it does.
     pub action: RepairAction,
@@ -79,7 +75,6 @@ pub struct RepairStep {
 /// The repair of one operation.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Repair {
     /// Of the latest order.
     pub direction: Direction,

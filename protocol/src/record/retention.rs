@@ -15,7 +15,6 @@ use serde::{Deserialize, Serialize};
 /// What one operation does about retained generations. The default is a publication that drops the old table.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Retention {
     /// How long the old table is kept.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -31,7 +30,6 @@ pub struct Retention {
 /// Which generation a move is about, and where it takes it.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Move {
     /// The operation that replaced the generation.
     pub generation: Digest,
@@ -42,7 +40,6 @@ pub struct Move {
 /// Where the cleanup takes the old table.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub enum Destination {
     /// It is dropped.
     Dropped,

@@ -15,7 +15,6 @@ pub(crate) const REVERT: &str = "Revert";
 /// A record's part in one attempt of a set.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Membership {
     /// The set: a digest of its tables' operations, the same in every attempt.
     pub id: Digest,
@@ -33,7 +32,6 @@ pub struct Membership {
 /// A record as an attempt took it.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct TakenSlot {
     /// Its target.
     pub target: TableName,
@@ -49,7 +47,6 @@ pub struct TakenSlot {
 /// S-2: the first decision. From here on the set goes forward.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Commit {
     /// Every record of the attempt, beginning with the first.
     pub slots: Vec<TakenSlot>,
@@ -64,7 +61,6 @@ pub struct Commit {
 /// S-4: how a committed set ends. It is never changed.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub enum SetEnding {
     /// Every table is published, so the old ones may go.
     Cleanup,

@@ -1,5 +1,4 @@
 //! Column types, as a server prints them, and which of them holds the values of another.
-#![allow(missing_docs)]
 
 use super::lexer::{Token, lex, outer_parts, split_arguments};
 
@@ -7,7 +6,6 @@ use super::lexer::{Token, lex, outer_parts, split_arguments};
 const WRAPPERS_MAX: usize = 8;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Kind {
     Integer,
     Float,
@@ -24,7 +22,6 @@ pub enum Kind {
 
 /// A type without the wrappers that do not change its values.
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct Type {
     pub text: String,
     pub name: String,

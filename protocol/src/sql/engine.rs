@@ -1,5 +1,4 @@
 //! `system.tables.engine_full`, split so that each part keeps the server's own text.
-#![allow(missing_docs)]
 
 use super::lexer::{Token, inside, split_arguments, tokenize};
 use super::marks::Mark;
@@ -31,9 +30,6 @@ impl Engine {
     }
 
     /// The engine that an author names, without its replication.
-    ///
-    /// # Errors
-    /// The text is anything more or less than an engine of the MergeTree family.
     pub fn named(text: &str) -> Result<Self, &'static str> {
         let text = text.trim();
         let mut engine = Self::parse(text);

@@ -47,7 +47,6 @@ pub fn tokenize(text: &str) -> Option<Vec<Token>> {
 }
 
 /// The same tokens, each with its place in the text.
-#[doc(hidden)]
 pub fn spanned(text: &str) -> Vec<(Token, Range<usize>)> {
     lexemes(text, Author::Server).into_iter().filter_map(|it| Some((it.token?, it.span))).collect()
 }

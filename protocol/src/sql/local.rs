@@ -8,7 +8,6 @@ pub(crate) const GUARD_ENGINE: &str = "Null";
 
 /// A statement for one server.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub enum Local {
     /// `RENAME TABLE from TO to, …`. The server stops at the first pair that fails, and keeps the earlier ones.
     Rename(Vec<(TableName, TableName)>),

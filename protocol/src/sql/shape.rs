@@ -1,5 +1,4 @@
 //! A MergeTree table's definition in parts, each as the server prints it.
-#![allow(missing_docs)]
 
 use super::engine::Engine;
 use super::lexer::{Token, from_first_bracket, inside, outer_parts, tokenize};

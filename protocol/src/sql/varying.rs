@@ -4,7 +4,6 @@ use Varying::{AllowedInDefault, Clock, NamedInKeyError, SpreadsRows, Stamp, Unre
 
 /// A property that a function may have. The first three go by its whole name, and the others by how its name begins.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Varying {
     /// It gives the current time, which a rebuild may store in a column.
     Clock,

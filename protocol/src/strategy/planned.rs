@@ -34,7 +34,6 @@ pub enum Planned {
 
 /// Whether a server of this version writes REPLACE PARTITION into the log of a `Replicated` database, so that every shard runs it.
 /// A version that cannot be read counts as such an older one (T-3).
-#[doc(hidden)]
 pub fn passes_replace_on(version: &str) -> bool {
     line(version) < Some(partitions::REPLACES_LOCALLY)
 }

@@ -6,8 +6,6 @@ use strum::{EnumString, IntoStaticStr};
 /// Codes are frozen, so findings that need different handling or advice can share one. The cause tells them apart.
 /// Its name is in `status.error.cause`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, EnumString, IntoStaticStr)]
-#[non_exhaustive]
-#[allow(missing_docs)]
 pub enum FindingCause {
     ExtraReplica,
     KeeperOutage,

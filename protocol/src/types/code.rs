@@ -18,11 +18,8 @@ pub enum ErrorCode {
     CredentialsInvalid,
     /// More fenced names than a slot can carry (C-9).
     FenceLimit,
-    /// B-1, B-3.
     UnsupportedTopology,
-    /// B-1, B-2.
     IncompleteInventory,
-    /// B-4.
     CapabilityMissing,
     /// An endpoint does not answer.
     EndpointUnavailable,
@@ -34,29 +31,18 @@ pub enum ErrorCode {
     AuthorityUnavailable,
     /// Another operation holds the slot (C-8).
     AuthorityConflict,
-    /// C-9.
     AuthorityMalformed,
-    /// F-2, B-6.
     AuthorityLost,
     /// A race for the same version.
     CasConflict,
-    /// C-5, C-7.
     CasOutcomeUnknown,
-    /// B-3, B-7.
     TargetInvalid,
-    /// B-7.
     CandidateInvalid,
-    /// B-8.
     CandidateNotConverged,
-    /// B-8.
     RowCountMismatch,
-    /// B-7.
     CandidateNameSpent,
-    /// A-8, K02.
     NameTooLong,
-    /// B-9.
     DependentsPresent,
-    /// H-2.
     IdentityDrift,
     /// A newer object was published there.
     Superseded,
@@ -72,23 +58,15 @@ pub enum ErrorCode {
     CleanupBlocked,
     /// F, G-2.
     UnsafeCleanupIdentity,
-    /// J-1.
     VerdictStale,
-    /// H-1, C-4.
     InternalInvariant,
-    ///
     GenerationNotRetained,
     /// the checks have no result yet for the candidate as it is.
     ChecksRunning,
-    ///
     CheckFailed,
-    ///
     CheckNotRun,
-    ///
     ApprovalRequired,
-    /// V-2, V-3.
     PlacementBlocked,
-    /// U-1, U-2.
     ReferenceViolated,
 }
 

@@ -17,14 +17,12 @@ pub const RETIRED_INFIX: &str = "__retired_";
 pub const REPAIR_INFIX: &str = "__pub_fix_";
 
 /// Whether the name has an infix of a candidate, or of a table that the operator makes beside a target.
-#[doc(hidden)]
 pub fn is_derived(table: &str) -> bool {
     [CANDIDATE_INFIX, PARTITION_INFIX, RETIRED_INFIX].iter().any(|infix| table.contains(infix))
 }
 
 /// Whether the operator has named the table, or it is the candidate of a target that `exists`.
 /// An infix alone does not tell, because a user's own table may be named `stg_erp__part_numbers`.
-#[doc(hidden)]
 pub fn is_beside_target(table: &str, exists: impl Fn(&str) -> bool) -> bool {
     let random_digits = table.bytes().rev().take_while(u8::is_ascii_hexdigit).count();
     (is_derived(table) && random_digits == 2 * RETIRED_RANDOM_BYTES)
@@ -84,9 +82,6 @@ pub struct Names {
 
 impl Names {
     /// Checks the names of a manifest (A-8, K02).
-    ///
-    /// # Errors
-    /// [`NameError`], naming the field and the remedy.
     pub fn new(cluster: &str, database: &str, target: &str, candidate: &str) -> Result<Self, NameError> {
         Self::checked([cluster, database, target, candidate], CANDIDATE_INFIX)
     }

@@ -51,11 +51,10 @@ pub const FENCED_NAMES_MAX: usize = 8;
 pub const ENTRY_BYTES_MAX: usize = 32;
 /// Verdicts that a record remembers.
 pub const VERDICTS_MAX: usize = 8;
-///
 pub const TOKEN_BYTES_MAX: usize = 200;
 /// Names in manifests.
 pub const NAME_BYTES_MAX: usize = 200;
-/// K02: a dropped table's metadata file is `<db>.<table>.<uuid>.sql` and may have 255 bytes.
+/// A dropped table's metadata file is `<db>.<table>.<uuid>.sql` and may have 255 bytes.
 pub const ESCAPED_NAME_BYTES_MAX: usize = 255 - 1 - 1 - 36 - 4;
 /// S-1: tables that one set publishes.
 pub const SET_TABLES_MAX: usize = 32;

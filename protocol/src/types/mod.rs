@@ -1,7 +1,6 @@
 //! Names, digests, codes, rules, findings and limits. Every other folder builds on these.
 
 pub mod canonical;
-#[doc(hidden)]
 pub mod cause;
 pub mod code;
 pub mod finding;
@@ -11,7 +10,5 @@ pub mod phase;
 pub mod remedies;
 pub mod risk;
 pub mod rule;
-#[doc(hidden)]
 pub mod server_error;
-#[doc(hidden)]
 pub mod text;

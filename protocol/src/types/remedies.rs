@@ -1,22 +1,17 @@
 //! What a person does about a finding, where the page of its code alone would say too much, too little, or harm. None
 //! of them asks for a table to be dropped that readers may use.
 
-/// B-3.
 pub const DATABASE: &str = "Create the database on every replica with the same engine, `Atomic` or `Replicated`, or create a new object with the correct `spec.database`.";
 
-/// B-3.
 pub(crate) const LAZY_DATABASE: &str = "Publish in a database without lazy_load_tables. RENAME TABLE moves a table between two Atomic databases.";
 
-/// P-4.
 pub(crate) const DISTRIBUTED_TARGET: &str = "Create a new object whose target is the local table in the message, with a candidate named after it. The Distributed table then reads the new rows.";
 
 /// B-7: a view, for example.
 pub const TARGET_KIND: &str = "Create a new object (specs are immutable) whose target is a Replicated*MergeTree table or does not exist yet.";
 
-/// K27.
 pub const TARGET_MISSING: &str = "Restore the target on that replica with the same UUID and Keeper path as on the others. First finish or revert any half-done swap (docs/operations/recovery.md). Do not drop the table on any replica: readers use it.";
 
-/// K27.
 pub const TARGET_DIFFERS: &str = "If a replica missed a swap, run EXCHANGE TABLES on that replica alone, with the table that has the right Keeper path (docs/operations/replicas.md). If an ALTER ran on one replica, undo it. Do not drop the table on any replica: readers use it.";
 
 /// P-3: the UUIDs of target and candidate are crossed between shards.
@@ -31,21 +26,19 @@ pub const STALE_DICTIONARY: &str = "Remove the cause, which last_exception in sy
 /// B-7: the candidate has the target's earlier structure.
 pub(crate) const TARGET_ALTERED: &str = "Delete this publication, drop its candidate, and run `publish` again with a query that fits the new structure.";
 
-/// K04: not even by an exchange.
+/// Not even by an exchange.
 pub const TARGET_PATH: &str = "ClickHouse refuses to rename this table, so no publication can replace it. Publish to another target whose Keeper path uses `{uuid}`, and move readers to it.";
 
-/// K27: under the candidate's name may be what was published before.
+/// Under the candidate's name may be what was published before.
 pub const CANDIDATE_DIFFERS: &str = "Build a candidate under a new name with one CREATE TABLE … ON CLUSTER. If an earlier publication of these tables stopped halfway, finish or revert it first (docs/operations/recovery.md).";
 
 /// B-7: some servers have the candidate, and others do not.
 pub(crate) const CANDIDATE_ON_SOME: &str =
     "Create the candidate with one `CREATE TABLE … ON CLUSTER`, with `{uuid}` in its Keeper path.";
 
-/// B-7.
 pub const CANDIDATE_IS_TARGET: &str =
     "Create a new object whose `spec.candidate` is the table that you built to replace the target.";
 
-/// B-7.
 pub const REPLICA_NAME: &str =
     "Give every replica its own `{replica}` macro, then build a candidate under a new name.";
 
@@ -59,25 +52,18 @@ pub const NO_UUID: &str =
 /// B-7: of target or candidate.
 pub const NOT_STARTED: &str = "Check that replica's log to see why the table did not start replicating. The operator continues once the table is in system.replicas.";
 
-/// P-1.
 pub(crate) const UNREPLICATED_CANDIDATE: &str = "Build a candidate under a new name with a Replicated*MergeTree engine. A plain MergeTree engine is allowed only in a shard of one replica.";
 
-/// P-1.
 pub(crate) const PARTLY_SHARED: &str = "Give every shard its own `{shard}` macro. A table needs one Keeper path for each shard, or one path for all of them.";
 
-/// P-1.
 pub(crate) const PATH_WITH_SHARD: &str = "Build a candidate under a new name with `{shard}` in its Keeper path. To change how a table is spread over the shards, publish to a new target.";
 
-/// P-1.
 pub(crate) const PATH_WITHOUT_SHARD: &str = "Build a replicated candidate under a new name without `{shard}` in its Keeper path. To change how a table is spread over the shards, publish to a new target.";
 
-/// P-2.
 pub(crate) const SHARD_ROWS: &str = "Load the missing rows into each shard, for example through a Distributed table over the candidate. If the expectation is wrong, create a new object: `rows` is the sum over all shards.";
 
-/// P-2.
 pub(crate) const EMPTY_SHARD: &str = "Load that shard's rows, for example through a Distributed table over the candidate. If the shard is meant to be empty, create a new object with `rows.allowEmptyShards: true`.";
 
-/// P-3.
 pub(crate) const UNREPLICATED_TARGET: &str = "Each replica may have rows that the others lack, and the publication drops them all. If that is intended, set `accept.unreplicatedTargets: true` in the PublicationCluster. To keep them, run `replicate` first.";
 
 /// B-8: Keeper keeps the count, and it only grows.
@@ -91,40 +77,31 @@ pub(crate) const FULL_DISK: &str = "Free disk space on that replica. It then fet
 pub(crate) const FAILING_QUEUE: &str =
     "Read last_exception in system.replication_queue on that replica, and fix its cause.";
 
-/// K08: of target or candidate.
+/// Of target or candidate.
 pub const EXTRA_REPLICA: &str = "Find out which server has the extra replica. If it is joining the cluster, add it to remote_servers on every replica. If it is gone for good, run SYSTEM DROP REPLICA. Do not drop the table.";
 
 /// N-4: of the published table.
 pub const KEPT_UNTIL_HEALTHY: &str = "Readers have the new table. Restore that replica's Keeper session, or run SYSTEM RESTORE REPLICA. If a part was lost, rename the old table ON CLUSTER to a name of your own: the publication then finishes and leaves that table to you.";
 
-/// N-2.
 pub(crate) const CANDIDATE_WRITER: &str = "Wait for the load to end. To deliver waiting rows now, run SYSTEM FLUSH ASYNC INSERT QUEUE, SYSTEM FLUSH DISTRIBUTED, or OPTIMIZE TABLE for a Buffer table, on that replica.";
 
-/// N-3.
 pub(crate) const TARGET_WRITER: &str = "If those rows matter, pause the writers until the publication has succeeded, and make sure that the candidate has their rows.";
 
-/// N-5.
 pub(crate) const VIEW_KEPT: &str = "No action is needed: the view reads the new table after the publication.";
 
-/// B-4.
 pub(crate) const DDL_PROFILE: &str = "Set allow_ddl = 1, allow_distributed_ddl = 1 and readonly = 0 in the settings profile of the operator's user, on every replica.";
 
-/// K21.
 pub const DROP_LIMIT: &str = "Raise `max_table_size_to_drop` on that replica, in the server configuration or in the profile of the operator's user.";
 
-/// B-4.
 pub const VERSIONS: &str = "Finish the ClickHouse upgrade. Different versions can print the same table definition differently (J-5).";
 
-/// B-4.
 pub const SERVER_LACKS: &str = "Run a tested ClickHouse version (24.8 to 26.11) on every replica.";
 
-/// B-2.
 pub const BETWEEN_MEMBERS: &str = "Grant REMOTE ON *.* to the operator's user. If it already has that grant, set the same `<secret>` for the cluster in remote_servers on every replica, so that replicas query each other as this user, or give the `<user>` in remote_servers read access.";
 
 /// B-2: a profile that is read-only or bounds a setting.
 pub const PROFILE: &str = "Let the operator's user change settings: its profile needs `readonly` = 0 and no constraint on the settings that the operator sends.";
 
-/// B-5.
 pub const CLUSTER_NAME: &str = "Use the PublicationCluster for the cluster name in the message. A set of servers can be used under only one cluster name. If the cluster was renamed, keep its old name in remote_servers beside the new one.";
 
 /// For a control table that is bound to none of the servers that read it.
@@ -133,20 +110,15 @@ pub(crate) const CLONE: &str = "If these servers are a clone, delete their Publi
 /// C-8: one's own operation.
 pub const UNDER_WAY: &str = "No action is needed: the publication is running. Its status and `publication-operator inspect` show its progress.";
 
-/// J-4.
 pub const REBOUND: &str = "If a replica was permanently replaced, added or removed, apply a `Rebound` verdict (docs/operations/recovery.md). Otherwise restore `spec.members` and remote_servers.";
 
-/// B-1.
 pub const SAME_VIEW: &str =
     "Give every replica the same remote_servers for this cluster, and reload its configuration.";
 
-/// K07.
 pub const IS_LOCAL: &str = "Fix the host names and ports in remote_servers so that every replica has exactly one row with is_local = 1 in system.clusters.";
 
-/// B-2.
 pub const MEMBER_MISSING: &str = "Restore that replica, or add its endpoint to `spec.members`. If it is gone for good, remove it from remote_servers on every replica.";
 
-/// B-1.
 pub const INTERNAL_REPLICATION: &str =
     "Set internal_replication to true for the shard in remote_servers on every replica.";
 
@@ -159,22 +131,17 @@ pub const FACADE_KEPT: &str = "Do not drop the table until you know that no Publ
 /// B-5: another member has this cluster's records. Whether that table has those of somebody else, only people know.
 pub const FACADE_FOREIGN: &str = "If another PublicationCluster or a publication shows that table's root as its facadeRoot, keep the table. Otherwise drop it only on the replica in the message: dropping the last copy deletes its Keeper records (docs/operations/recovery.md, AUTHORITY_LOST).";
 
-/// B-5.
 pub const FACADE_SCHEMA: &str = "Run the operator version that created the control table, or upgrade this one. Never alter the table by hand.";
 
 /// B-5: what is wrong with a cluster is told and mended there.
 pub const SEE_CLUSTER: &str = "Ask the owner of the PublicationCluster to fix it. `publication-operator doctor` shows what is wrong and what to do.";
 
-/// D-1.
 pub const EXCHANGED_BY_HAND: &str = "If the target already has the right data, delete this object. To publish the table that now has the candidate's name, create a new object for it.";
 
-/// G-3.
 pub const PATH_BELOW: &str = "Give the candidate its own Keeper path, preferably with `{uuid}`, and never below another table's path. If an existing table is below that path, first recreate it with its own path.";
 
-/// R-5.
 pub const EXPIRY_FIRST: &str = "Wait. If this lasts, the ExpiryBlocked condition of the PublicationCluster says why. To go on at once, drop the oldest retained table on every replica yourself.";
 
-/// R-6.
 pub const FRESH_NAME: &str = "Create the rollback with another candidate name, and create no table under it. The operator renames the retained table to that name.";
 
 /// X-5: a new object would be refused too.

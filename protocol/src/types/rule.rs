@@ -20,8 +20,6 @@ use super::finding::Finding;
     strum::IntoStaticStr,
     strum::VariantArray,
 )]
-#[allow(missing_docs)]
-#[non_exhaustive]
 pub enum Rule {
     #[strum(serialize = "api")]
     Api,

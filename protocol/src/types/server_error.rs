@@ -1,6 +1,5 @@
 //! ClickHouse's error codes by name, and how messages show them. Messages never quote the server's own text, which can contain
 //! row values.
-#![allow(missing_docs)]
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -12,7 +11,6 @@ pub(crate) const OVERFLOW: u32 = 19_999;
 
 /// Why a query or a statement has not succeeded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum QueryError {
     NoAnswer,
     /// The server has answered with this error code.

@@ -16,9 +16,6 @@ use crate::types::rule::Rule;
 use std::collections::BTreeSet;
 
 /// J-4: whether the members as they are now are exactly the inventory that the verdict names.
-///
-/// # Errors
-/// The finding that stands against it.
 pub fn named_inventory(wanted: &Digest, now: &Result<Inventory, Finding>) -> Result<Inventory, Finding> {
     match now {
         // Not the verdict's fault, and a refusal is final: it waits until the members can be read and agree.
@@ -206,7 +203,6 @@ fn no_member_is_unclear(afresh: &Inspection, next: &Record) -> Result<(), Findin
     Ok(())
 }
 
-/// J-5.
 pub(super) fn rebaselined(afresh: &Inspection) -> Result<Record, Finding> {
     complete(afresh)?;
     let record = &afresh.slot.record;

@@ -63,7 +63,6 @@ fn absorb_receipts(next: &mut Record, afresh: &Inspection) {
             dispatch.receipt = Some(receipt);
         }
     }
-    // C-9.
     fold_older(&mut next.payload.dispatches, 2);
 }
 
@@ -160,7 +159,6 @@ fn has_other_tables(afresh: &Inspection) -> bool {
     afresh.members.members.iter().any(|m| matches!(m.tables.get(target), Some(TableFact::Other(_))))
 }
 
-/// J-3.
 pub(super) fn cleared(afresh: &Inspection, name: &str) -> Result<Record, Finding> {
     let record = &afresh.slot.record;
     if !record.phase.is_final() {

@@ -4,12 +4,9 @@
 mod bound;
 mod ended;
 pub mod evidence;
-#[doc(hidden)]
 pub mod follow;
-#[doc(hidden)]
 pub mod repair;
 mod set;
-#[doc(hidden)]
 pub mod takeover;
 
 pub use bound::named_inventory;
@@ -85,7 +82,6 @@ pub struct Inspection {
 }
 
 impl Inspection {
-    /// J-1.
     pub fn digest(&self) -> Digest {
         evidence::digest(&self.slot, evidence::queue_digest(self.rows.as_deref()), &self.members)
     }

@@ -19,7 +19,6 @@ use std::collections::BTreeMap;
 
 /// A verdict that orders a repair.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct RepairVerdict {
     /// UID of the object.
     pub uid: String,
@@ -40,7 +39,6 @@ impl RepairVerdict {
 
 /// What a verdict on this evidence leads to, if nothing fails.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Plan {
     /// The statements of the repair, with the names that they will have. Each member's are in order.
     pub statements: Vec<(Member, Local)>,
@@ -53,9 +51,6 @@ pub struct Plan {
 }
 
 /// What a verdict with this direction and this evidence would do.
-///
-/// # Errors
-/// Why it would be refused, or would wait.
 pub fn plan(afresh: &Inspection, direction: Direction) -> Result<Plan, Finding> {
     let whole_set = direction == Direction::Revert && afresh.slot.record.is_held_by_set();
     if whole_set && (afresh.slot.record.phase == Phase::Prepared || afresh.slot.record.is_partial()) {
@@ -65,9 +60,6 @@ pub fn plan(afresh: &Inspection, direction: Direction) -> Result<Plan, Finding> 
 }
 
 /// J-1, Q-1: the record to store.
-///
-/// # Errors
-/// Why the verdict is refused. A `Wait` finding may pass by itself.
 pub(crate) fn judge(verdict: &RepairVerdict, afresh: &Inspection, now: Now) -> Result<Record, Finding> {
     is_current(verdict.operation, verdict.evidence, afresh)?;
     let (record, _) = ordered(afresh, verdict.direction, now)?;
@@ -122,7 +114,6 @@ fn has_stopped(afresh: &Inspection) -> Result<(), Finding> {
     }
 }
 
-/// G-3, R-5.
 fn cleanup(record: &Record) -> Vec<(Action, Statement)> {
     let names = &record.payload.names;
     let mut all = planned_statements(names, record.payload.predecessor.is_some());

@@ -34,7 +34,6 @@ use serde::{Deserialize, Serialize};
     printcolumn(name = "Digest", type_ = "string", json_path = ".spec.approvalDigest", priority = 1)
 )]
 #[x_kube(validation = rules::immutable("spec", "create a new PublicationApproval with the changed values"))]
-#[non_exhaustive]
 pub struct PublicationApprovalSpec {
     /// The ClusterPublication or PublicationSet, in the same namespace.
     pub publication_ref: PublicationRef,
@@ -51,7 +50,6 @@ pub struct PublicationApprovalSpec {
 /// A ClusterPublication or a PublicationSet in the same namespace.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct PublicationRef {
     /// The schema has the description of the type.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -63,7 +61,6 @@ pub struct PublicationRef {
 
 /// Kind of the object: `ClusterPublication` (the default) or `PublicationSet`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema, strum::Display)]
-#[non_exhaustive]
 pub enum PublicationKind {
     /// One table.
     #[default]
@@ -75,7 +72,6 @@ pub enum PublicationKind {
 /// Whether the approval matches its publication.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct PublicationApprovalStatus {
     /// The `metadata.generation` that this status describes.
     #[serde(default, skip_serializing_if = "Option::is_none")]

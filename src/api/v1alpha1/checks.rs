@@ -13,7 +13,6 @@ use serde::{Deserialize, Serialize};
 ).message(
     "checks: each check must have exactly one of unique, notNull, maxShrinkPercent, schema, replicasAgree and sql: split it into several checks"
 ))]
-#[non_exhaustive]
 pub struct Check {
     /// Name of the check in the status and the receipt.
     #[schemars(length(min = 1, max = 63), regex(pattern = r"^[A-Za-z0-9][A-Za-z0-9_.-]*$"))]
@@ -50,7 +49,6 @@ pub struct Check {
 /// `Compatible`: the candidate must keep every column of the live table with its type. `Identical`: it must have the same
 /// columns in the same order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum SchemaCheck {
     /// Columns may be added.
     Compatible,
@@ -60,7 +58,6 @@ pub enum SchemaCheck {
 
 /// `Error` (the default) blocks the publication when the check finds something. `Warn` only reports it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum CheckSeverity {
     /// Blocks.
     Error,
@@ -71,7 +68,6 @@ pub enum CheckSeverity {
 /// When a publication waits for a PublicationApproval: `None` (the default), `Required`, or `OnWarning` if a check warns. The
 /// strictest setting of the publication and its access entries applies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum ApprovalPolicy {
     /// Never.
     None,
@@ -84,7 +80,6 @@ pub enum ApprovalPolicy {
 /// Limits of the checks on one cluster.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct CheckLimits {
     /// Longest time that one check may run. Defaults to 300.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -103,7 +98,6 @@ pub struct CheckLimits {
 /// The ClickHouse user that runs authors' SQL.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct CheckUser {
     /// Secret with the keys `username` and `password`, in the namespace of this PublicationCluster.
     pub secret_ref: SecretRef,
@@ -112,7 +106,6 @@ pub struct CheckUser {
 /// The result of one check. It never contains row values or SQL text.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct CheckStatus {
     /// Name of the check.
     #[schemars(length(max = 63))]
@@ -132,7 +125,6 @@ pub struct CheckStatus {
 /// How the candidate differs from the live table.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct ChangeStatus {
     /// Rows of the candidate.
     pub rows: i64,

@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 /// A Distributed table that says on which shard each row belongs.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct DistributeBy {
     /// Name of a Distributed table over the target, in the same database. Its sharding key must be deterministic.
     #[schemars(length(min = 1, max = 200))]

@@ -8,7 +8,6 @@ use serde::{Deserialize, Serialize};
 /// Where the replicas are listed, and how each is reached.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Discovery {
     /// URL of any server of the cluster, or of a Service over them, as `https://HOST:PORT`. It is only asked for the list.
     #[schemars(length(min = 1, max = 512))]
@@ -28,7 +27,6 @@ pub struct Discovery {
 /// What happens when a replica is added, replaced or removed. `Pinned` (the default): nothing is published until a `Rebound`
 /// verdict. `Follow`: the operator accepts the change by itself, unless a shard has no server left.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum Membership {
     /// A verdict accepts each change.
     Pinned,

@@ -52,7 +52,6 @@ pub const TRANSITION_FINALIZER: &str = "clickhouse.dpone.dev/transition";
 #[x_kube(validation = Rule::new("has(self.replication) != has(self.members)").message(
     "spec: set exactly one of replication and members (V-1): a number of copies per shard, or the replicas by name"
 ))]
-#[non_exhaustive]
 pub struct TablePlacementSpec {
     /// The PublicationCluster, in the same namespace. Immutable.
     #[x_kube(validation = rules::immutable("clusterRef", "create another TablePlacement"))]
@@ -87,7 +86,6 @@ pub struct TablePlacementSpec {
 
 /// When surplus copies are dropped.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum Reclaim {
     /// On request.
     #[default]
@@ -99,7 +97,6 @@ pub enum Reclaim {
 /// Where the table is, and where it is going. Replicas are named as in `spec.members`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct TablePlacementStatus {
     /// The `metadata.generation` that this status describes.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -9,7 +9,6 @@ use serde::{Deserialize, Serialize};
 #[x_kube(validation = Rule::new("size(self.columns) == size(self.referencedColumns)").message(
     "references: columns and referencedColumns must have the same length: name one referenced column for each column"
 ))]
-#[non_exhaustive]
 pub struct Reference {
     /// Name of the reference in the status.
     #[schemars(length(min = 1, max = 63), regex(pattern = r"^[A-Za-z0-9][A-Za-z0-9_.-]*$"))]

@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 /// What happens when a swap is partial, has failed or cannot be proved. `Manual` (the default): the publication is Blocked until
 /// someone runs `repair`. `Automatic`: the operator finishes the swap by itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum Recovery {
     /// A verdict orders each repair.
     Manual,
@@ -17,7 +16,6 @@ pub enum Recovery {
 /// The repair of an interrupted swap.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct RepairStatus {
     /// `Finish` or `Revert`.
     #[schemars(length(max = 32))]

@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 /// The request table of an access entry.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct SqlRequests {
     /// Name of the request table in the control database. Each access entry needs its own.
     #[schemars(length(min = 1, max = 63), regex(pattern = r"^[A-Za-z]([A-Za-z0-9_]*[A-Za-z0-9])?$"))]

@@ -37,7 +37,6 @@ use serde::{Deserialize, Serialize};
     printcolumn(name = "Error", type_ = "string", json_path = ".status.error.code", priority = 1)
 )]
 #[x_kube(validation = rules::immutable("spec", "create a new PublicationSet with the changed values"))]
-#[non_exhaustive]
 pub struct PublicationSetSpec {
     /// The PublicationCluster to publish on.
     pub cluster_ref: ClusterRef,
@@ -89,7 +88,6 @@ pub struct SetTable {
 /// Progress and result of the set.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct PublicationSetStatus {
     /// The `metadata.generation` that this status describes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -138,7 +136,6 @@ pub struct PublicationSetStatus {
 
 /// Progress of one table.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct SetTableStatus {
     /// Database of the table.
     #[schemars(length(max = 200))]

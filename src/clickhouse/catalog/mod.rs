@@ -195,9 +195,6 @@ impl MemberCatalog {
 
     /// B-6: what every member has under these names, and under retired names of these targets; by member. A name that
     /// is absent is surely so, not hidden (K19).
-    ///
-    /// # Errors
-    /// The first endpoint that gave nothing, with why.
     pub async fn borne(
         &self,
         database: &str,
@@ -243,7 +240,7 @@ impl MemberCatalog {
         failures
     }
 
-    /// K19: absence is evidence (in cleanup, in verdicts), and a catalog hides what the user may not see. So each
+    /// Absence is evidence (in cleanup, in verdicts), and a catalog hides what the user may not see. So each
     /// absent name is asked for once more by a statement that checks the right to know.
     async fn surely_absent(
         &self,

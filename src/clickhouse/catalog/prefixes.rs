@@ -1,4 +1,4 @@
-//! K19: some servers (25.8) have grants on a prefix, and `system.grants` shows them as grants on that very name. Only
+//! Some servers (25.8) have grants on a prefix, and `system.grants` shows them as grants on that very name. Only
 //! `SHOW GRANTS` tells the two apart.
 
 use crate::clickhouse::rows::Read;

@@ -155,7 +155,6 @@ pub fn facade_text(control_database: &str, root: RootId) -> Sql {
     ))
 }
 
-/// C-2, C-3.
 pub fn mutation(control_database: &str, mutation: &Mutation) -> Sql {
     mutation_of(&facade(control_database), mutation)
 }
@@ -311,7 +310,6 @@ pub fn running(query_ids: &[String]) -> Inner {
     ))
 }
 
-/// B-3.
 pub fn database_engine(database: &str) -> Inner {
     Inner(format!(
         "SELECT {SERVER}, concat(engine, if(match(engine_full, 'lazy_load_tables = .?[1tT]'), {}, '')) AS engine \

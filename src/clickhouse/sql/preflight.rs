@@ -191,7 +191,7 @@ pub(in crate::clickhouse) fn all_paths() -> Inner {
     )
 }
 
-/// K08: the replicas that Keeper knows.
+/// The replicas that Keeper knows.
 pub fn replica_sets(database: &str, names: &[&str]) -> Inner {
     Inner(format!(
         "SELECT {SERVER}, table, replica_name, toUInt64(total_replicas) AS total_replicas, \
@@ -224,7 +224,7 @@ pub(in crate::clickhouse) fn server_limits() -> Inner {
     ))
 }
 
-/// K13: what hosts have not finished, of any cluster, behind a row that says who answers. One scan of the queue.
+/// What hosts have not finished, of any cluster, behind a row that says who answers. One scan of the queue.
 pub fn backlog(cluster: &str) -> Sql {
     Sql(format!(
         "SELECT {SERVER}, '' AS entry, '' AS host, toUInt16(0) AS port, '' AS status, toUInt64(0) AS age_s \

@@ -83,9 +83,6 @@ impl fmt::Debug for Connection {
 
 impl Connection {
     /// Checks the spec; connects to nothing.
-    ///
-    /// # Errors
-    /// [`ConnectionError`].
     pub fn new(spec: ConnectionSpec) -> Result<Self, ConnectionError> {
         let ConnectionSpec {
             endpoints,

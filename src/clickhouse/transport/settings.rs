@@ -122,7 +122,6 @@ fn strict() -> Settings {
     ]
 }
 
-/// D-2.
 pub(in crate::clickhouse) fn distributed(token: &CorrelationToken, wait: Duration) -> Settings {
     let own = [
         ("query_id", token.query_id()),
@@ -143,7 +142,7 @@ pub(in crate::clickhouse) fn awaited(wait: Duration) -> Settings {
         ("distributed_ddl_task_timeout", seconds(wait)),
         // Each host runs the entry as a query of its own: a full server would refuse it for good, and alone.
         ("queue_max_wait_ms", "10000".into()),
-        // K22: no profile may turn a DROP into DROP … SYNC.
+        // No profile may turn a DROP into DROP … SYNC.
         ("database_atomic_wait_for_drop_and_detach_synchronously", "0".into()),
     ]
 }

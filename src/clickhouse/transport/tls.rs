@@ -56,9 +56,6 @@ pub enum TlsError {
 }
 
 /// Builds the client's configuration.
-///
-/// # Errors
-/// [`TlsError`].
 pub(crate) fn client_config(material: &TlsMaterial) -> Result<ClientConfig, TlsError> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let listed = material.ca_pem.as_deref().map(|pem| certificates(pem).ok_or(TlsError::Ca)).transpose()?;

@@ -40,9 +40,6 @@ impl StandaloneRebuild {
     }
 
     /// Runs one pass for this TableRebuild. Gives its status, and how long the controller would wait before the next pass.
-    ///
-    /// # Errors
-    /// The object or a connection is invalid.
     pub async fn pass(&mut self, object: Value) -> Result<(Value, Duration), Failure> {
         let object: TableRebuild = serde_json::from_value(object)?;
         let connection = Arc::new(Connection::new(self.operator.clone())?.reusing_connections());

@@ -15,12 +15,12 @@ pub(super) enum Asked {
     /// J: a released decision on the operation that holds a slot.
     Slot(Named, Decision),
     /// J-4 without a slot.
-    Binding { inventory: Digest, evidence: Digest },
-    ///
+    Binding {
+        inventory: Digest,
+        evidence: Digest,
+    },
     Repair(Named, Direction),
-    /// V-2.
     Finalize(Named),
-    ///
     Excuse(Named),
 }
 

@@ -16,7 +16,6 @@ pub struct ActivityAnswer {
 
 /// What one member answered, about all its tables and all users.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct MemberActivity {
     /// Who answered.
     pub server_uuid: ServerUuid,
@@ -29,12 +28,10 @@ pub struct MemberActivity {
     /// Tables that pass inserted rows on.
     pub forwarders: Vec<Forwarder>,
     /// Those of them whose definition the server does not show, so that nobody can tell where their rows go.
-    #[doc(hidden)]
     pub hidden: Vec<TableName>,
     /// Pairs of a table and a materialized view that an insert into it triggers.
     pub triggers: Vec<(TableName, TableName)>,
     /// Tables with such a view that got an insert in the last seconds. Short inserts are rarely seen running.
-    #[doc(hidden)]
     pub just_written: Vec<TableName>,
     /// Name and value of the [`super::DDL_SETTINGS`] in the operator's session.
     pub settings: Vec<(String, String)>,

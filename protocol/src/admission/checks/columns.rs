@@ -2,7 +2,6 @@
 
 /// One row of `system.columns`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct Column {
     /// Its name.
     pub name: String,
@@ -51,7 +50,6 @@ impl Column {
 
 /// What the publication would change, for the person who approves it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct Change {
     /// Rows of the candidate.
     pub rows: u64,

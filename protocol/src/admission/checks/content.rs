@@ -17,7 +17,6 @@ use std::collections::BTreeSet;
 
 /// What to read of every member, each at its own endpoint.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct ContentAsk {
     /// Database of both tables.
     pub database: String,
@@ -82,7 +81,6 @@ impl ContentAsk {
 
 /// One table on one member.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct TableContent {
     /// Its UUID.
     pub uuid: String,
@@ -103,7 +101,6 @@ impl TableContent {
 
 /// What one member answered.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct MemberContent {
     /// The table that is checked.
     pub table: TableContent,
@@ -131,7 +128,6 @@ impl MemberContent {
 
 /// What all members answered.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct ContentAnswer {
     /// Every answer.
     pub members: Vec<(ServerUuid, MemberContent)>,

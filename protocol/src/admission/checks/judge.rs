@@ -15,7 +15,6 @@ use std::collections::BTreeMap;
 
 /// The state of a candidate's checks and approval.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct Audit {
     /// What the record will keep, once nothing stands against it.
     pub checked: Checked,
@@ -48,9 +47,6 @@ impl Audit {
 }
 
 /// Judges the checks, and then the approval.
-///
-/// # Errors
-/// Why the content version is not known.
 pub fn audit(subject: &Subject<'_>, terms: &CheckTerms, answer: &ContentAnswer) -> Result<Audit, Finding> {
     let content = Content::of(subject, terms, answer)?;
     let ask = ContentAsk::new(subject.names(), terms);

@@ -22,7 +22,6 @@ use crate::record::{Approval, CheckKind, CheckOutcome, CheckResult};
 
 /// What a check demands of the candidate.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub enum Test {
     /// No two rows agree in these columns.
     Unique(Vec<String>),
@@ -42,7 +41,6 @@ pub enum Test {
 
 /// One item of `spec.checks`.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct Check {
     /// Unique within the publication.
     pub name: String,
@@ -73,7 +71,6 @@ impl Check {
 
 /// when a person must approve, from the least to the most strict.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[non_exhaustive]
 pub enum ApprovalNeed {
     /// Never.
     #[default]
@@ -96,7 +93,6 @@ impl ApprovalNeed {
 
 /// What is asked of the candidate, and what the caller knows about it so far.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct CheckTerms {
     /// `spec.checks`.
     pub list: Vec<Check>,

@@ -4,7 +4,6 @@ use super::Source;
 
 /// The values that one table has in the columns of a reference.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct Keys {
     /// The table.
     pub source: Source,
@@ -18,7 +17,6 @@ pub struct Keys {
 
 /// Counts the child's rows whose key has no NULL, and is missing in the parent.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct Orphans {
     /// The child as it will be.
     pub child: Vec<Keys>,

@@ -15,7 +15,6 @@ use std::collections::BTreeMap;
 
 /// A table as a check reads it.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct Source {
     /// Which.
     pub table: TableName,
@@ -27,7 +26,6 @@ pub struct Source {
 
 /// The rows of the target that a publication of partitions leaves as they are.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct Rest {
     /// The live table.
     pub target: TableName,
@@ -54,7 +52,6 @@ impl Source {
 
 /// What one query computes inside ClickHouse. Its answer is one [`Reading`], whatever the size of the table.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub enum Scan {
     /// The rows that repeat a key in these columns: on this server, or on all shards of this cluster.
     Duplicates(Source, Vec<String>, Option<String>),
@@ -72,7 +69,6 @@ pub enum Scan {
 
 /// One query, for one server.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct Query {
     /// Where it runs.
     pub server: ServerUuid,
@@ -84,7 +80,6 @@ pub struct Query {
 
 /// The queries of one check.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct Job {
     /// Name of the check.
     pub name: String,
@@ -102,7 +97,6 @@ pub type Measurement = Result<Vec<Reading>, Unmeasured>;
 
 /// Why a job has no answers.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub enum Unmeasured {
     /// A query failed on this member.
     Query(String, ReadFailure),
@@ -112,7 +106,6 @@ pub enum Unmeasured {
 
 /// The measurements for one content version.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct Measured {
     /// [`super::Audit::binding`], as it was read before the first query began.
     pub binding: Digest,

@@ -9,7 +9,6 @@ use std::ops::Range;
 
 /// What to read from the catalogs. No row of a table is read for it.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct LayoutAsk {
     /// The cluster in `system.clusters`.
     pub cluster: String,
@@ -23,7 +22,6 @@ pub struct LayoutAsk {
 
 /// One member's answer to a [`LayoutAsk`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct Layout {
     /// UUID and CREATE statement of those of the two tables that exist, by name.
     pub tables: BTreeMap<String, (String, String)>,
@@ -37,7 +35,6 @@ pub struct Layout {
 
 /// The answers of all members.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct LayoutAnswer {
     /// By server.
     pub members: BTreeMap<ServerUuid, Layout>,
@@ -47,7 +44,6 @@ pub struct LayoutAnswer {
 
 /// One query over the candidate on one replica of a shard.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct Scan {
     /// The replica.
     pub server: ServerUuid,
@@ -63,7 +59,6 @@ pub struct Scan {
 
 /// The result of a [`Scan`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct Scanned {
     /// The ClickHouse type of the key, without `LowCardinality`.
     pub key_type: String,

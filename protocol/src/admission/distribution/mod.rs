@@ -54,9 +54,6 @@ pub struct Distribution {
 
 impl Distribution {
     /// Judges the Distributed table and the candidate's columns on every member.
-    ///
-    /// # Errors
-    /// The first finding against them.
     pub fn of(
         names: &Names,
         ask: &LayoutAsk,

@@ -37,7 +37,6 @@ const EMPTY_SHARD: &str =
 
 /// What a publication asks for. The default is the whole table.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct PartitionTerms {
     /// `partitions`.
     pub list: Vec<String>,
@@ -143,9 +142,6 @@ impl<'a> Subject<'a> {
     }
 
     /// T-2: what the record will hold.
-    ///
-    /// # Errors
-    /// Everything that stands against it, worst first.
     pub fn judge(&self, answer: &PartitionAnswer) -> Result<Partial, Vec<Finding>> {
         let groups = self.inventory.groups(self.by_member.iter().map(|tables| &tables.desired));
         self.topology(&groups).map_or(Ok(()), |finding| Err(vec![finding]))?;

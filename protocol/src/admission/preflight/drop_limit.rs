@@ -27,7 +27,6 @@ pub(super) fn too_large(names: &Names, facts: &MemberFacts, member: &str) -> Opt
 
 /// The sizes of the tables that a target may retain, on every member.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct RetainedSizes {
     /// Every answer.
     pub tables: Vec<RetainedSize>,
@@ -37,7 +36,6 @@ pub struct RetainedSizes {
 
 /// One table on one member.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct RetainedSize {
     /// Host and port.
     pub endpoint: String,

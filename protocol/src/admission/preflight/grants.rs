@@ -1,4 +1,4 @@
-//! K19: what the operator's user must hold on every member, against `system.grants`.
+//! What the operator's user must hold on every member, against `system.grants`.
 //!
 //! `CHECK GRANT` would ask the server itself, but the 24.8 line has no such statement; and the column grants of B-9
 //! take `system.grants` anyway. Both lines have the same rows, so there is one way for both.

@@ -2,24 +2,18 @@
 //! to drop. It only judges facts that were read from every replica, before the Keeper record is taken.
 //! Rules B-4, B-7 and B-9, and cases K04, K08, K17, K19 and K21 of tools/cases.required.
 
-#[doc(hidden)]
 pub mod aftermath;
 mod breakage;
 pub(crate) mod columns;
 mod dependents;
-#[doc(hidden)]
 pub mod drop_limit;
 mod facts;
-#[doc(hidden)]
 pub mod grants;
 mod groups;
-#[doc(hidden)]
 pub mod hidden;
 pub(crate) mod leftover;
-#[doc(hidden)]
 pub mod merge;
 pub mod rights;
-#[doc(hidden)]
 pub mod server_settings;
 mod subject;
 mod usage;
@@ -105,7 +99,7 @@ pub fn refusal(endpoint: &str, needs: &[Right], to: &Grantee<'_>) -> Finding {
     Rule::B4.blocks(ErrorCode::AccessDenied, message)
 }
 
-/// K04: a table of another name, anywhere on a member, replicates under the candidate's path.
+/// A table of another name, anywhere on a member, replicates under the candidate's path.
 fn path_taken(names: &Names, facts: &MemberFacts, member: &str) -> Vec<Finding> {
     let own = TableName { database: names.database.clone(), table: names.candidate.clone() };
     let others: BTreeSet<&TableName> = facts.same_path.iter().filter(|found| **found != own).collect();
@@ -192,7 +186,7 @@ impl fmt::Display for Older {
     }
 }
 
-/// K13: each host runs its entries in order. In the order of the members.
+/// Each host runs its entries in order. In the order of the members.
 pub fn backlog(inventory: &Inventory, entries: &[Backlog]) -> Vec<Older> {
     let mut members: Vec<&Member> = inventory.members.iter().collect();
     members.sort_by_key(|member| (member.shard, member.replica));

@@ -16,7 +16,6 @@ use crate::types::rule::Rule;
 
 /// What became of one reference. Counts only, never a value.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct ReferenceResult {
     /// Its name in the child's spec.
     pub name: String,
@@ -30,7 +29,6 @@ pub struct ReferenceResult {
 
 /// The state of a publication's references.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct Assessment {
     /// The target's own references, then those of its live children.
     pub results: Vec<ReferenceResult>,

@@ -27,7 +27,6 @@ pub const CHILDREN_MAX: usize = 32;
 
 /// What a publication asks about references.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct ReferenceTerms {
     /// `spec.references`. None keeps the stored list.
     pub declared: Option<Vec<Reference>>,

@@ -102,9 +102,6 @@ impl Survey {
     }
 
     /// The answer to [`Read::Record`].
-    ///
-    /// # Errors
-    /// U-3: the table is being changed, so that no scan of it would count.
     pub(crate) fn record_read(&mut self, standing: Standing) -> Result<(), Finding> {
         let Some(Read::Record(table)) = self.next() else { return Ok(()) };
         if let Some(holder) = &standing.changed_by {

@@ -182,9 +182,6 @@ impl FacadeBinding {
     /// Whether a facade that some members have may be filled on the others (B-6). Not where it serves these servers
     /// under another name: a facade is never left behind on servers of somebody else's cluster. Other servers under the
     /// same name are a member that came (J-4): it needs the facade before a Rebound can speak of it.
-    ///
-    /// # Errors
-    /// The finding that stands against it.
     pub fn admits_filling(&self, row: Option<&RawRow>) -> Result<(), Finding> {
         match row.map(|row| self.matches(row)) {
             Some(Err(finding)) if finding.code != ErrorCode::IncompleteInventory => Err(finding),
@@ -222,9 +219,6 @@ impl FacadeBinding {
     }
 
     /// Whether a row that was read binds exactly this cluster name and these servers, in any format.
-    ///
-    /// # Errors
-    /// The finding that stands against it.
     pub fn matches(&self, row: &RawRow) -> Result<(), Finding> {
         let block = |code, message: String, remedy: Option<&'static str>| {
             Err(Rule::B5.blocks(code, message).remedied(remedy))

@@ -31,9 +31,6 @@ impl FacadeSeen {
 
 /// B-6, F-2: whether a row may be used: some member has the facade, and every member that answered has the one of this
 /// root. A binding row says nothing of that: whoever makes a facade anew writes the same one.
-///
-/// # Errors
-/// The finding that stands against it.
 pub fn is_of_root(root: RootId, read: &AuthorityRead) -> Result<(), Finding> {
     still_there(root, read)?;
     under_root(root, read)

@@ -98,7 +98,7 @@ impl Bootstrap {
         self.task.tables.iter().filter(|(_, fact)| !fact.tables.is_empty()).map(|(server, _)| server)
     }
 
-    /// K19: the probe misses a table that the user may not see, or that has another engine. The operator chooses a root,
+    /// The probe misses a table that the user may not see, or that has another engine. The operator chooses a root,
     /// or gives one up, only if no table has that name.
     fn confirm_absence(&self, found: TablesFound) -> Result<(), Finding> {
         let found = found.map_err(|(endpoint, failure)| read_failure(&endpoint, failure))?;

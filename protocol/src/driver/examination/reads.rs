@@ -16,7 +16,6 @@ use std::collections::BTreeMap;
 
 /// One call of the port method with the same name. It changes nothing.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[allow(missing_docs)]
 pub enum Read {
     Members(MembersAsk),
     Database(DatabaseAsk),
@@ -35,7 +34,6 @@ pub enum Read {
 
 /// The result of a [`Read`].
 #[derive(Debug)]
-#[allow(missing_docs)]
 pub enum Answer {
     Members(MembersAnswer),
     Database(DatabaseAnswer),
@@ -79,7 +77,6 @@ impl Read {
 
 /// The answers that one examination has got so far. The last check begins with none.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-#[allow(missing_docs)]
 pub struct Facts {
     /// The writes in flight. No step asks for them: the caller reads them beside the members.
     pub activity: Option<ActivityAnswer>,

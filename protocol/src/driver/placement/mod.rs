@@ -37,7 +37,6 @@ const SYNC_DOUBLINGS_MAX: u32 = 4;
 
 /// What [`pass`] is asked to do.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct Request {
     /// The target.
     pub slot: SlotName,
@@ -121,9 +120,6 @@ pub async fn pass<C: ControlTable, K: Catalog, D: Ddl, E: Environment>(
 }
 
 /// What a pass would do. It only reads.
-///
-/// # Errors
-/// Whatever would keep the pass from beginning.
 pub async fn preview<C: ControlTable, K: Catalog>(
     request: &Request,
     control: &C,

@@ -30,7 +30,6 @@ pub(super) const LACKS_GRANT: &str =
 
 /// Where a pass left the table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum State {
     /// The goal is reached. Surplus copies may wait for a reclaim, and findings say why one cannot begin.
     Settled,
@@ -46,7 +45,6 @@ pub enum State {
 
 /// Where the table is, and where it is going.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct View {
     /// The members that answered and have the live table.
     pub holders: Vec<Member>,
@@ -64,7 +62,6 @@ pub struct View {
 
 /// The result of [`super::pass`].
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct Outcome {
     /// Where it left the table.
     pub state: State,
@@ -85,7 +82,6 @@ pub struct Outcome {
 
 /// The result of [`super::preview`].
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct Preview {
     /// Where the table is, and where it would go.
     pub view: View,

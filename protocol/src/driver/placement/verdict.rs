@@ -14,7 +14,6 @@ use crate::types::rule::Rule;
 
 /// A `PlacementFinalized` verdict.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct Finalize {
     /// UID of the object.
     pub uid: String,

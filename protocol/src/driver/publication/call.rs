@@ -22,7 +22,6 @@ use crate::types::identity::{CorrelationToken, Random, RootId, ServerUuid};
 
 /// The next call of a port. It cannot be cloned, because it may hold a permit.
 #[derive(Debug)]
-#[allow(missing_docs)]
 pub enum PortCall {
     /// Reads the Keeper record with this key on every replica.
     ReadRecord(String),
@@ -72,7 +71,6 @@ impl PortCall {
 
 /// The result of the last [`PortCall`].
 #[derive(Debug)]
-#[allow(missing_docs)]
 pub enum PortAnswer {
     /// Starts the pass, or continues one that a set has stopped.
     Begin,

@@ -61,7 +61,6 @@
 //! - The *rehearsal* times the steps of a pause while inserts still run, so that no pause begins which would be too long.
 //! - The *seal* is a digest of both tables' parts at the end of the pause. The publication sends its EXCHANGE only while it holds.
 //! - The *audit* compares the old table with the seal after the switch. If it fails, the old table is kept.
-#![allow(missing_docs)]
 
 mod audit;
 mod closing;

@@ -9,7 +9,6 @@ const RATE_MS_MIN: u64 = 2_000;
 const MINUTE_NANOSECONDS: u64 = 60_000_000_000;
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Progress {
     pub scan: Meter,
     pub copy: Meter,
@@ -32,7 +31,6 @@ pub(super) struct RowCost {
 
 /// The rows of one step.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Meter {
     pub done: u64,
     pub total: u64,

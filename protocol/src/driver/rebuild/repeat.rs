@@ -20,7 +20,6 @@ const SUCCESSES_MAX: usize = 64;
 
 /// A rebuild that has succeeded.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Success {
     /// It covers the object's namespace and name, and the fields that say what becomes of the table.
     digest: Digest,
@@ -67,9 +66,6 @@ impl Successes {
 }
 
 /// Adds a rebuild that has succeeded to its target's list, unless it is there already.
-///
-/// # Errors
-/// It gives the reason to try again, or `None` if a write may have been sent twice (C-4).
 pub async fn remember(
     port: &impl Statements,
     request: &Request,

@@ -22,9 +22,6 @@ use crate::types::rule::Rule;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What a rebuild would refuse, without its record or its publication. It changes nothing.
-///
-/// # Errors
-/// The first objection.
 pub async fn plan(port: &impl ReadPorts, request: &Request, view: &mut View) -> Result<(), Finding> {
     let Some(redesign) = &request.definition else {
         return first_survey(port, request, &mut Surveyor::default(), view).await.map(drop);

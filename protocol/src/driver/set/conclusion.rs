@@ -16,7 +16,6 @@ use crate::types::rule::Rule;
 
 /// The result of a pass for the set's object.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct SetConclusion {
     /// The outcome. A table's findings begin with its name. The record is the set's first, or another that the set holds.
     pub set: Conclusion,

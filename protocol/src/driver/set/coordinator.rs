@@ -338,7 +338,6 @@ fn publish(first: usize, held: &[Held<'_>]) -> Option<Step> {
 /// After the second decision.
 fn end(first: usize, held: &[Held<'_>], ending: &SetEnding) -> Option<Step> {
     let reverts = *ending != SetEnding::Cleanup;
-    // S-5.
     let may_be_freed = |one: &Held<'_>| one.at != first || held.len() == 1;
     let needs_no_statement = |one: &Held<'_>| {
         one.guest || one.view.ruled.is_some() || (reverts && one.view.phase == Phase::Prepared)

@@ -60,9 +60,6 @@ impl SetTracker {
 }
 
 /// Whether these tables can be one set (S-1).
-///
-/// # Errors
-/// `SPEC_INVALID`, naming the table.
 pub fn check(tables: &[&Names]) -> Result<(), Finding> {
     let refuse = |message: String| Err(Rule::S1.blocks(ErrorCode::SpecInvalid, message));
     if !(1..=SET_TABLES_MAX).contains(&tables.len()) {

@@ -41,16 +41,12 @@ pub struct ClusterInspection {
 }
 
 impl ClusterInspection {
-    /// J-1.
     pub fn digest(&self) -> Digest {
         evidence::cluster_digest(&self.binding, &self.members)
     }
 }
 
 /// The binding row and the members as they are now.
-///
-/// # Errors
-/// A finding when members disagree or do not answer, when there is no such row, or when the facade is another one.
 pub async fn look_at_cluster<C, K, D, P, E>(
     name: ClusterName<'_>,
     ports: &Ports<'_, C, K, D, P, E>,

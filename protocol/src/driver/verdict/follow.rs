@@ -25,9 +25,6 @@ use crate::verdict::follow::{Followed, MEMBERSHIP_KEY, next_write, rebound};
 const ROUNDS: usize = 3;
 
 /// Binds the control table to the inventory. No write is trusted until every server reads it.
-///
-/// # Errors
-/// The finding that stands against it. None if a write was sent twice, and the operator must halt.
 pub async fn follow_cluster(
     root: RootId,
     inventory: &Inventory,
@@ -85,9 +82,6 @@ pub async fn follow_record<C: ControlTable, K: Catalog, D: Ddl, P: Processes, E:
 }
 
 /// brings the target of each new replica up to date, while its record is free. Returns whether it sent anything.
-///
-/// # Errors
-/// As for [`follow_cluster`].
 pub async fn follow_target<C, K, D, P, E>(
     name: &SlotName,
     followed: &Followed,

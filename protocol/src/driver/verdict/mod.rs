@@ -3,9 +3,7 @@
 //! is gone. It cannot send DDL, or permit anyone else to.
 
 mod binding;
-#[doc(hidden)]
 pub mod excuse;
-#[doc(hidden)]
 pub mod follow;
 pub(super) mod outcome;
 mod repair;

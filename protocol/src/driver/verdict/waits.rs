@@ -56,9 +56,6 @@ pub(super) fn awaited(record: &Record) -> Vec<(CorrelationToken, Option<u64>)> {
 }
 
 /// Clears one fenced name, if a `NameCleared` verdict could. Returns the record if it did.
-///
-/// # Errors
-/// [`Outcome::Halted`].
 pub(in crate::driver) async fn clear_fence<
     C: ControlTable,
     K: Catalog,

@@ -40,9 +40,6 @@ impl LogEntry {
 
 impl DatabaseAnswer {
     /// One row for each entry and member. Their `cluster` is empty, as that of their statements is.
-    ///
-    /// # Errors
-    /// The log could not be read.
     pub fn rows(&self, inventory: &Inventory) -> Result<Vec<QueueRow>, ReadFailure> {
         let log = self.log.as_ref().map_err(|failure| *failure)?;
         let row = |entry: &LogEntry, member: &Member| {
@@ -71,9 +68,6 @@ impl DatabaseAnswer {
     }
 
     /// The entries that each member has yet to apply.
-    ///
-    /// # Errors
-    /// The log could not be read.
     pub fn backlog(&self, inventory: &Inventory) -> Result<Vec<Backlog>, ReadFailure> {
         let log = self.log.as_ref().map_err(|failure| *failure)?;
         let mut backlog = Vec::new();
@@ -96,9 +90,6 @@ impl DatabaseAnswer {
 
     /// The backlog from which to diagnose why `awaited` does not finish. A member has a row for that entry only if it is to
     /// blame: not while it recovers, or while it waits for another replica to commit.
-    ///
-    /// # Errors
-    /// The log could not be read.
     pub fn backlog_for(&self, awaited: &str, inventory: &Inventory) -> Result<Vec<Backlog>, ReadFailure> {
         let log = self.log.as_ref().map_err(|failure| *failure)?;
         let entry = log.entries.iter().find(|entry| entry.name == awaited);

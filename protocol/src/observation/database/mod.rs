@@ -19,7 +19,6 @@ use std::collections::BTreeSet;
 /// The engine's name in `system.databases`.
 pub const REPLICATED: &str = "Replicated";
 /// B-3: follows the engine's name if the database has that setting, so that no rule takes it for a supported one.
-#[doc(hidden)]
 pub const LAZY_TABLES: &str = " with lazy_load_tables";
 
 /// Whether some replica answered, and all that did have the database as a `Replicated` one.
@@ -31,7 +30,6 @@ pub fn is_replicated(answer: &MembersAnswer) -> bool {
 /// The database that an operation was admitted in. Only this database's log is evidence for it.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct ReplicatedDatabase {
     /// Its path in Keeper, with all macros expanded.
     pub keeper_path: String,
@@ -62,7 +60,6 @@ impl LogEntries {
 
 /// What to read of a database.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct DatabaseAsk {
     /// Its name.
     pub database: String,

@@ -59,9 +59,6 @@ impl DatabaseAnswer {
     }
 
     /// The database, if statements may be sent to it now. `subject` begins each message, as in `database: shop`.
-    ///
-    /// # Errors
-    /// Everything that stands against it, worst first.
     pub fn admit(&self, subject: &str, inventory: &Inventory) -> Result<ReplicatedDatabase, Vec<Finding>> {
         if let Some(finding) = read_failures(&self.failures) {
             return Err(vec![if self.failures.iter().any(|(_, why)| *why == ReadFailure::AccessDenied) {
@@ -164,7 +161,6 @@ impl DatabaseAnswer {
     }
 }
 
-/// N-7.
 fn unreadable(subject: &str, failure: ReadFailure) -> Finding {
     let cause = read_failure("system.zookeeper", failure);
     let message = format!(

@@ -38,7 +38,6 @@ pub struct Chunk {
 
 /// Tells a query that runs on one shard how far to read the old table on every shard.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Across {
     pub cluster: String,
     /// The block at which each partition ends.

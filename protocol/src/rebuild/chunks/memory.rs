@@ -18,7 +18,6 @@ const WIDE_PART_BYTES: u64 = 10 << 20;
 
 /// How the copy writes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Writing {
     /// The limit of each INSERT. With 0, the user's profile decides.
     pub memory_bytes: u64,

@@ -8,7 +8,6 @@ const LARGE_TABLE_BYTES: u64 = 10 << 30;
 
 /// What one server allows the `rebuildUser`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Allowance {
     pub cores: u64,
     /// The lowest `MAX` constraint that the user's profile has on a thread setting, such as `max_threads`.

@@ -29,7 +29,6 @@ pub const LAST_HOUR: u64 = 10_000;
 
 /// What the comparison of the target with the candidate looks at.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Criteria {
     /// The TTL rules that can be evaluated on both tables, written once over the columns of each. The comparison leaves out the rows
     /// that they delete soon.
@@ -87,7 +86,6 @@ pub enum Content {
 
 /// A column whose merged value does not depend on the order of merges.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Aggregate {
     pub column: Column,
     /// The aggregate function that computes the column's merged value from several rows.

@@ -34,7 +34,6 @@ pub enum Keys {
 
 /// A range of the sorting key that includes `from` and excludes `until`, so neighbouring ranges leave no row between them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub struct KeyRange {
     /// The leading elements of the sorting key to which the bounds apply, as SQL.
     pub elements: Vec<String>,

@@ -6,7 +6,6 @@ use std::collections::BTreeSet;
 
 /// Every server's copy of the target.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Copies {
     pub cluster: String,
     /// They are in the order in which `clusterAllReplicas` numbers its servers.

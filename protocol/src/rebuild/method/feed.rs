@@ -49,7 +49,6 @@ pub struct Feed {
 
 /// What merges do to the rows of a view's source table.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Merged {
     Never,
     /// Merges combine the rows of a key, and the totals of these columns stay the same.

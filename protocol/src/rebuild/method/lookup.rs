@@ -11,7 +11,6 @@ use crate::rebuild::table::narrow_sum::NarrowSum;
 use crate::sql::quoting::identifier;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Lookup {
     /// The new table's sorting key and partition key. It merges the rows that agree in these values.
     pub identity: Vec<Value>,

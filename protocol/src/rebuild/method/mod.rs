@@ -45,7 +45,6 @@ use std::num::NonZeroU16;
 /// Which rows of each part are copied. The rebalance of a CollapsingMergeTree needs two passes to keep the rows of a key in order
 /// (Y-14).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Pass {
     #[default]
     All,

@@ -57,7 +57,6 @@ pub struct Volume {
 
 /// What one partition has on one volume.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Stored {
     pub rows: u64,
     pub bytes: u64,
@@ -66,7 +65,6 @@ pub struct Stored {
 
 /// How much space the rest of the copy will probably need on one volume, including a reserve for other tables.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Forecast {
     pub volume: String,
     pub server: String,

@@ -9,7 +9,6 @@ pub(crate) const NARROW_INTEGERS: [&str; 6] = ["UInt8", "UInt16", "UInt32", "Int
 /// A column that merges add up in 32 bits or fewer. A merge wraps a larger sum without an error, although `SELECT sum()` over the
 /// unmerged rows would be right.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct NarrowSum {
     pub(crate) column: String,
     /// This is `sum` or `sumMap`. With the suffix `WithOverflow`, the function wraps as a merge does.

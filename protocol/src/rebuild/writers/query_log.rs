@@ -51,7 +51,6 @@ pub struct RefusedInserts {
 
 /// When the first and the last insert of a writer were logged.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, serde::Deserialize)]
-#[non_exhaustive]
 pub struct Seen {
     pub(crate) first_ms: u64,
     pub(crate) last_ms: u64,

@@ -12,7 +12,6 @@ const MARGIN_SECONDS: u64 = 20;
 
 /// A row of `system.view_refreshes`.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Deserialize)]
-#[non_exhaustive]
 pub struct Refresh {
     database: String,
     view: String,

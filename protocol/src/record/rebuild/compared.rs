@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 /// What the last comparison has covered. The audit receipt has it too.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Compared {
     pub rows: u64,
     /// These expire soon, or have arrived after their partition was compared.

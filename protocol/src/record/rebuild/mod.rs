@@ -1,6 +1,5 @@
 //! The record of a rebuild: the row of the control table that stores how far the copy has come, and whether inserts are paused.
 //! Section Y of the protocol.
-#![allow(missing_docs)]
 
 mod compared;
 mod flow;
@@ -434,8 +433,6 @@ impl Rebuild {
         }
     }
 
-    /// # Errors
-    /// The row is damaged, or a newer operator has written it.
     pub fn decode(row: &RawRow) -> Result<Self, Finding> {
         let is_whole = Digest::of_bytes(row.payload.as_bytes()).to_string() == row.payload_sha256;
         serde_json::from_str(&row.payload).ok().filter(|_| is_whole).ok_or_else(|| {

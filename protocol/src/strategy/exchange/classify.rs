@@ -10,13 +10,9 @@ use crate::types::phase::Phase;
 pub enum QueueSummary {
     /// Epoch 0.
     NothingDispatched,
-    /// E-2.
     InProgress,
-    /// E-2.
     TerminalSuccess,
-    /// E-2.
     TerminalFailure,
-    /// E-2, D-5.
     Unknown(QueueDoubt),
 }
 
@@ -95,7 +91,6 @@ pub enum CleanupBlock {
     UnsafeIdentity,
     /// A drop failed on a member that still bears the name (G-4).
     DropFailed,
-    /// G-4.
     EpochLimit,
 }
 

@@ -27,9 +27,6 @@ pub(crate) struct Holding {
 }
 
 /// In the order of the inventory.
-///
-/// # Errors
-/// What stands against a repair, worst first. Only a member that does not answer is a reason to wait.
 pub(crate) fn holdings(
     record: &Record,
     evidence: &Evidence,

@@ -38,9 +38,6 @@ pub(crate) fn is_ordered_by_set(record: &Record) -> bool {
 }
 
 /// The record that stores a direction. The steps of an earlier order stay, because their statements may still arrive.
-///
-/// # Errors
-/// Why the operation cannot be repaired, whatever its tables are.
 pub(crate) fn order(
     record: &Record,
     direction: Direction,

@@ -62,9 +62,6 @@ pub(crate) fn next(record: &Record, repair: &Repair, held: &[Holding], now_ms: u
 }
 
 /// The statements of a repair in which nothing fails, and the repair after them.
-///
-/// # Errors
-/// Why it would not get to its end.
 pub(crate) fn rehearse(
     record: &Record,
     mut repair: Repair,

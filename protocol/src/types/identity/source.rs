@@ -7,9 +7,6 @@ use super::{
 
 impl Names {
     /// Like [`Self::new`], and also takes a candidate that replaces partitions (T-1).
-    ///
-    /// # Errors
-    /// [`NameError`], naming the field and the remedy.
     pub fn of_either(
         cluster: &str,
         database: &str,

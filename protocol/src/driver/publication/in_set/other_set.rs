@@ -23,7 +23,6 @@ const SET_BACK: &str = "the target's Keeper record is held by a set whose record
 
 /// What a pass met in the records that it wanted.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct Met {
     /// The target whose record a set or another Kubernetes cluster holds, if the pass waits for that.
     pub waited_for: Option<TableName>,
@@ -34,7 +33,6 @@ pub struct Met {
     /// The record of a guest is held by another operation (U-3).
     pub(crate) guest_is_held: bool,
     /// Another process has got ahead of this pass over a set (S-2). A status write now would cost it its own (C-14).
-    #[doc(hidden)]
     pub yields: bool,
     writes: u32,
 }

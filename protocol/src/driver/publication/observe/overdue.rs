@@ -1,4 +1,4 @@
-//! K13: a statement that does not progress is told about, with one more scan than a look takes. Nothing is decided here.
+//! A statement that does not progress is told about, with one more scan than a look takes. Nothing is decided here.
 
 use crate::authority::read::AuthorityRead;
 use crate::driver::diagnose::{self, StuckCause};

@@ -14,7 +14,6 @@ const DEADLINE_PASSED: &str = "admissionDeadlineSeconds passed before dispatch";
 
 /// The result of a pass for the object. The controller shows it and changes nothing in it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Conclusion {
     /// How the pass ended, and its evidence.
     pub report: Report,
@@ -35,7 +34,6 @@ pub struct Conclusion {
     /// S-3: the sets that the pass waits for, or has aborted.
     pub met: Met,
     /// H-2: what the record says of a completed operation that no longer holds it.
-    #[doc(hidden)]
     pub listed: Option<Box<crate::driver::recreated::Listed>>,
 }
 
@@ -84,7 +82,6 @@ impl Conclusion {
     }
 
     /// whether the pass has ended on what a change of the cluster looks like.
-    #[doc(hidden)]
     pub fn sees_change_of_cluster(&self) -> bool {
         let is_drift =
             self.report.class.and_then(Classification::cause) == Some(Cause::InventoryDrift.as_str());

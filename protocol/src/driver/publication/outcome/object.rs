@@ -7,7 +7,6 @@ use crate::types::rule::Rule;
 ///
 /// Unlike an [`crate::driver::intent::Intent`], this is known even when the PublicationCluster is missing or not ready.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 #[allow(clippy::struct_excessive_bools)] // Independent facts.
 pub struct ObjectState {
     /// The object is being deleted.

@@ -33,7 +33,6 @@ const PAUSE_MS_MIN: u64 = 250;
 
 /// What a pass did about a repair, with its direction and who ordered it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct Progress {
     /// The pass took the first step of an order.
     pub began: Option<(Direction, Orderer)>,
@@ -260,7 +259,6 @@ fn for_status(pass: &Pass, mut finding: Finding) -> Finding {
 fn has_stopped(decided: &Step, given_up: bool) -> bool {
     let stops = match decided.class {
         Classification::OutcomeUnknown(Cause::Queue(QueueDoubt::NotFound)) => given_up,
-        // N-7.
         Classification::OutcomeUnknown(Cause::Queue(QueueDoubt::Unreadable)) => false,
         Classification::PartialTerminal | Classification::FailedUnchanged => true,
         class => matches!(class, Classification::OutcomeUnknown(_)),

@@ -200,7 +200,6 @@ pub struct Description {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, serde::Deserialize)]
-#[non_exhaustive]
 pub struct Dictionary {
     /// It is empty until the dictionary is loaded.
     pub layout: String,

@@ -204,7 +204,6 @@ pub enum Comparison {
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Merging {
     /// It is `None` for the whole table.
     pub partitions: Option<BTreeSet<String>>,

@@ -21,7 +21,6 @@ pub enum Change {
 
 /// One statement, which a verified write of the rebuild's record has allowed.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Order {
     pub server: ServerUuid,
     pub query_id: String,
@@ -69,7 +68,6 @@ pub enum Statement {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct NewTable {
     pub name: TableName,
     /// A Replicated database chooses it.

@@ -21,7 +21,6 @@ const BEFORE_NAME: [&str; 9] = [
 const WORD_BYTES_MAX: usize = 40;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Clue {
     /// The parser has stopped after so many bytes of the statement.
     Offset(usize),

@@ -33,7 +33,6 @@ impl Shape {
 
     /// Makes a plain table's definition a replicated one that drops the same repeated inserts.
     /// `usual_window` is the server's value of `non_replicated_deduplication_window`.
-    #[doc(hidden)]
     pub fn replicate(&mut self, usual_window: &str) {
         let window = self.settings().remove(PLAIN_WINDOW).unwrap_or_else(|| usual_window.to_owned());
         for (name, value) in Self::windows_like(&window) {

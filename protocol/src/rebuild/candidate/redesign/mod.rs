@@ -24,7 +24,6 @@ const ONE_CREATE: &str = "write one CREATE TABLE with its columns and an engine 
 
 /// The changes that the author asks for, each as SQL. Without any, the new table has the old table's definition.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Redesign {
     pub order_by: Option<String>,
     pub partition_by: Option<String>,
@@ -35,7 +34,6 @@ pub struct Redesign {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, strum::IntoStaticStr)]
 #[strum(serialize_all = "camelCase", prefix = "definition.")]
-#[non_exhaustive]
 pub enum Field {
     OrderBy,
     PartitionBy,
@@ -44,7 +42,6 @@ pub enum Field {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Refusal {
     pub field: Field,
     pub why: String,
@@ -119,9 +116,6 @@ impl Redesign {
 
     /// Builds a CREATE TABLE from the author's SQL, for a server to parse with `formatQuerySingleLine`. It is not checked yet, and must
     /// never be run.
-    ///
-    /// # Errors
-    /// A field has more than its own clause, such as an unmatched bracket or a second statement.
     pub fn draft(&self, target: &Shape, dropped: &[String]) -> Result<String, Refusal> {
         let definition = match &self.sql {
             Some(text) => after_the_name(text)?.to_owned(),
@@ -161,9 +155,6 @@ impl Redesign {
     }
 
     /// Gives the new table's definition. `printed` is the result of [`Self::draft`] as a server has formatted it.
-    ///
-    /// # Errors
-    /// The text does not define one empty MergeTree table, it has no sorting key, or the new key lacks the SAMPLE BY expression.
     pub fn shape(&self, printed: &str) -> Result<Shape, Refusal> {
         let mut shape = Shape::parse(printed).ok_or_else(|| match (&self.order_by, &self.partition_by) {
             (Some(_), _) => Field::OrderBy.refused("write only expressions over the columns, without AS"),

@@ -5,7 +5,6 @@ use crate::sql::walk::{name_or_text, parenthesised, split_list};
 
 /// A database with the engine `Remote`, `RemoteSecure` or `Cluster`, as `system.databases` has it.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Deserialize)]
-#[non_exhaustive]
 pub struct Mirror {
     pub(super) name: String,
     engine_full: String,

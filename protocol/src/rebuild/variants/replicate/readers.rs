@@ -24,7 +24,6 @@ const ON_ONE_REPLICA: &str = "Keep the view on one replica of each shard, and re
 
 /// What one server says of its clusters, of plain tables, and of the views that may show them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Configuration {
     pub seats: Vec<Seat>,
     pub macros: BTreeMap<String, String>,
@@ -37,7 +36,6 @@ pub struct Configuration {
 
 /// A row of `system.clusters` in which a server finds itself.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Deserialize)]
-#[non_exhaustive]
 pub struct Seat {
     cluster: String,
     shard: u32,

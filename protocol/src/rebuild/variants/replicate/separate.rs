@@ -23,7 +23,6 @@ const UNREPLICABLE: [&str; 12] = [
 
 /// A table, a view or a dictionary on one server.
 #[derive(Debug, Clone, serde::Deserialize)]
-#[non_exhaustive]
 pub struct Listed {
     shard: u32,
     pub database: String,
@@ -51,7 +50,6 @@ pub enum Reason {
 
 /// A table whose rows each replica keeps for itself.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Separate {
     /// For the inner table of a materialized view without TO, this is the name of that view.
     pub name: TableName,

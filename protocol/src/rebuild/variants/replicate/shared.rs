@@ -28,7 +28,6 @@ const UNINDEXED: &str = "the sorting key does not find a row on another copy, so
 
 /// A query that takes a sample of every copy, and looks for its rows on the others.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Probe {
     pub copies: Copies,
     /// A run of the sample begins every so many rows of a part.

@@ -30,7 +30,6 @@ const PROBE_AGAIN: Duration = Duration::from_secs(600);
 
 /// Why DDL evidence comes from the system table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Unproven {
     /// The queue has no finished entry of the operator.
     NothingToCompare,
@@ -82,9 +81,6 @@ impl KeeperQueue {
     }
 
     /// Compares both sources on the operator's newest finished entry. Returns the queue's path, which is used from now on.
-    ///
-    /// # Errors
-    /// Why the system table stays in use.
     pub async fn probe(&self, connection: &Connection) -> Result<String, Unproven> {
         let (reader, cluster) = (EvidenceReader::new(connection), connection.cluster());
         let rows = reader.entries(cluster, Entries::All).await.map_err(Unproven::Unread)?;
