@@ -1,6 +1,8 @@
 # A merge hides a dropped part, whose amount is less than rounding could explain.
 # proves: Y-15
 steps:
+  # Each version then gives an inserted part the same name.
+  - settings: {optimize_on_insert: "0"}
   - sql: |
       CREATE TABLE target (a UInt8, b UInt8, revenue Float32) ENGINE = SummingMergeTree ORDER BY (a, b)
         SETTINGS max_bytes_to_merge_at_max_space_in_pool = 1;

@@ -1,6 +1,8 @@
 # A merge hides a dropped part, without which the average is the same but has fewer rows.
 # proves: Y-15
 steps:
+  # Each version then gives an inserted part the same name.
+  - settings: {optimize_on_insert: "0"}
   - sql: |
       CREATE TABLE target (a UInt8, b UInt8, mean AggregateFunction(avg, UInt8)) ENGINE = AggregatingMergeTree ORDER BY (a, b)
         SETTINGS max_bytes_to_merge_at_max_space_in_pool = 1;
