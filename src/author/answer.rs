@@ -25,7 +25,7 @@ pub(crate) struct Exception {
 impl Exception {
     /// Reads the text of an answer that is known to have failed. `code` is that of its header.
     pub(super) fn read(text: &str, code: Option<u32>) -> Option<Self> {
-        let json = last_line(text).strip_prefix(AS_JSON).and_then(|rest| rest.strip_suffix('}'));
+        let json = text.rsplit_once(AS_JSON).and_then(|(_, rest)| rest.trim_end().strip_suffix('}'));
         let unescaped = json.and_then(|json| serde_json::from_str::<String>(json).ok());
         let text = unescaped.as_deref().unwrap_or(text);
         let text = text.split_once(MARKER).map_or(text, |(_, rest)| rest);
@@ -63,14 +63,8 @@ impl From<Exception> for Error {
 /// Whether a body ends as an error does. A row of JSON ends with a brace, whatever its values are.
 pub(super) fn ends_with_an_error(body: &[u8]) -> bool {
     let last = body.trim_ascii_end().rsplit(|byte| *byte == b'\n').next().unwrap_or_default();
-    let has_version = || memchr::memmem::find(last, VERSION.as_bytes()).is_some();
-    last == MARKER.as_bytes()
-        || last.starts_with(AS_JSON.as_bytes())
-        || (last.ends_with(b")") && has_version())
-}
-
-fn last_line(text: &str) -> &str {
-    text.trim_end().lines().next_back().unwrap_or_default()
+    let has = |text: &str| memchr::memmem::find(last, text.as_bytes()).is_some();
+    last == MARKER.as_bytes() || has(AS_JSON) || (last.ends_with(b")") && has(VERSION))
 }
 
 #[cfg(test)]
