@@ -326,7 +326,8 @@ pub(crate) fn first_compared_hour(started_seconds: u64, now_seconds: u64) -> u64
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::observation::rebuild::{Structure, Table};
+    use crate::observation::rebuild::Table;
+    use crate::rebuild::table::side::Structure;
     use crate::types::code::ErrorCode;
 
     // proves: Y-15
