@@ -351,7 +351,7 @@ fn statements(
     let view = |(step, planned): (&'static str, Planned)| {
         let sql = match planned {
             Planned::Queued(statement) => sql::statement(&statement)?.text().to_owned(),
-            Planned::Local(statement) => sql::local::statement(&statement)?.text().to_owned(),
+            Planned::Local(statement) => sql::local::statement(&statement).text().to_owned(),
         };
         Some(StatementView { step, sql })
     };

@@ -135,7 +135,7 @@ impl Report {
             bytes_to_fetch: view.bytes_to_fetch,
             reclaim: object.spec.reclaim.unwrap_or_default(),
             findings,
-            statements: planned.iter().filter_map(statement).collect(),
+            statements: planned.iter().map(statement).collect(),
         }
     }
 
@@ -174,14 +174,13 @@ impl Report {
     }
 }
 
-fn statement(planned: &Planned) -> Option<Statement> {
+fn statement(planned: &Planned) -> Statement {
     let sql = match &planned.step {
-        Step::Send(statement) => sql::local::statement(statement)?,
+        Step::Send(statement) => sql::local::statement(statement),
         Step::Sync(table) => sql::local::sync_replica(table),
-        _ => return None,
     };
     let step = if planned.reclaims { "reclaim" } else { "add" };
-    Some(Statement { step, replica: planned.member.endpoint(), sql: sql.text().to_owned() })
+    Statement { step, replica: planned.member.endpoint(), sql: sql.text().to_owned() }
 }
 
 /// The part of a screen that says what each replica is. Those that neither have nor get the table are left out.

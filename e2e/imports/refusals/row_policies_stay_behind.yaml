@@ -5,7 +5,6 @@ steps:
       CREATE TABLE open AS events;
       CREATE USER $db_tenant;
       CREATE ROW POLICY tenant ON $db.events USING id = 3 AS RESTRICTIVE TO $db_tenant
-  - new_each: GRANT SHOW ROW POLICIES ON *.*, SELECT ON system.row_policies TO $author
   - run: import $db --finish --yes
     refuses: [[row policy tenant, events, --accept ExposedRows]]
   - run: import $db --dry-run --accept ExposedRows

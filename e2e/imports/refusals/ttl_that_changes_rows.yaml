@@ -4,7 +4,6 @@ steps:
       INSERT INTO rolled SELECT number % 5, today(), 1 FROM numbers(20);
       CREATE TABLE blanked (id UInt64, day Date, address String TTL day + INTERVAL 10 DAY) ENGINE = MergeTree ORDER BY id;
       SYSTEM STOP MERGES blanked;
-      GRANT SELECT ON system.parts_columns TO $reader;
       INSERT INTO blanked SELECT number, today() - number * 4, 'somewhere' FROM numbers(10)
   - run: import $db
     refuses: [[rolled, TTL, REMOVE TTL]]

@@ -14,7 +14,6 @@ steps:
       ALTER TABLE filtered MODIFY TTL day + INTERVAL 10 DAY WHERE id % 2 = 0 SETTINGS materialize_ttl_after_modify = 0;
       ALTER TABLE blanked MODIFY COLUMN address String TTL day + INTERVAL 10 DAY,
         MODIFY COLUMN country String DEFAULT 'none' TTL day + INTERVAL 10 DAY SETTINGS materialize_ttl_after_modify = 0;
-      GRANT SELECT ON system.parts_columns TO $reader
   - run: import $db --finish --yes
     refuses:
       - [added has 90 rows, REMOVE TTL, --accept LostHistory]

@@ -6,7 +6,6 @@ steps:
         tags Map(LowCardinality(String), String) TTL at + INTERVAL 5 DAY, kind LowCardinality(String) DEFAULT 'none' TTL at + INTERVAL 5 DAY)
         ENGINE = $RMergeTree ORDER BY id TTL at + INTERVAL 50 DAY, toDate(at) + INTERVAL 20 DAY WHERE rows = 1
   - old_each: |
-      GRANT SELECT ON system.parts_columns TO $reader;
       SYSTEM STOP MERGES events
   - old: INSERT INTO events SELECT number, now() - toIntervalDay(intDiv(number, 10) * 30), number % 2, 'a', map('k', 'v'), 'b' FROM numbers(30)
   - run: import $db --finish --yes

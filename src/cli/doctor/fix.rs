@@ -148,8 +148,9 @@ async fn add_tables(
                 other => other,
             };
             match remedy {
-                Ok(all) => (all.iter().filter_map(|(at, it)| Some((at, sql::local::statement(it)?))))
-                    .for_each(|(at, statement)| script.add(label(at), statement.text())),
+                Ok(all) => all.iter().for_each(|(at, statement)| {
+                    script.add(label(at), sql::local::statement(statement).text())
+                }),
                 Err(why) => {
                     script.note(&format!(
                         "{} cannot be added on {}: {why}.",

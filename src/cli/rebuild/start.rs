@@ -110,7 +110,6 @@ async fn join(
         )));
     }
     note(&format!("{already}."));
-    wait_for_filter(subject, running).await?;
     if spec.suspend && !subject.args.dry_run {
         subject.patch(running, &json!({"suspend": false})).await
     } else {

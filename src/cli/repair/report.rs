@@ -101,7 +101,7 @@ impl Answer {
     pub(super) fn show(&mut self, plan: &Plan, record: &Record) -> Result<(), Failure> {
         const UNKNOWN: &str = "a statement of the repair cannot be shown; report this as a bug";
         for (member, statement) in &plan.statements {
-            let sql = sql::local::statement(statement).ok_or(UNKNOWN)?.text().to_owned();
+            let sql = sql::local::statement(statement).text().to_owned();
             self.statements.push(Step { replica: record.payload.inventory.name_of(member), sql });
         }
         for (_, statement) in &plan.cleanup {

@@ -110,7 +110,7 @@ async fn reading(
     limits: QueryLimits,
 ) -> Result<Reading, ReadFailure> {
     let endpoint = connection.endpoint_of(&query.server).await.ok_or(ReadFailure::Unavailable)?;
-    let text = sql::checks::scan(&query.scan).ok_or(ReadFailure::Malformed)?;
+    let text = sql::checks::scan(&query.scan);
     let mut settings = vec![("log_comment", format!("publication check {check}"))];
     let (cache, off) = NO_CONDITION_CACHE;
     if !names(login, endpoint, &sql::partitions::changeable(&[cache], false)).await?.is_empty() {

@@ -46,9 +46,8 @@ impl DistributedDdl {
     async fn send_one(&self, permit: LocalPermit) -> LocalOutcome {
         let order = permit.order().clone();
         let endpoint = self.connection.endpoint_of(&order.server).await;
-        let Some((statement, endpoint)) = sql::statement(&order.statement).zip(endpoint) else {
-            return LocalOutcome::NotSent;
-        };
+        let Some(endpoint) = endpoint else { return LocalOutcome::NotSent };
+        let statement = sql::statement(&order.statement);
         // Admission has applied this limit to partitions that are not kept.
         let replaces = matches!(order.statement, Local::ReplacePartitions { .. });
         let lifted = self.lifted(endpoint, replaces.then_some("max_partition_size_to_drop")).await;
@@ -77,7 +76,7 @@ pub(crate) async fn create_replica(
     server: &ServerUuid,
     create: &Local,
 ) -> Result<(), ReadFailure> {
-    let statement = sql::statement(create).filter(|_| matches!(create, Local::CreateReplica(..)));
+    let statement = matches!(create, Local::CreateReplica(..)).then(|| sql::statement(create));
     let (statement, endpoint) =
         statement.zip(connection.endpoint_of(server).await).ok_or(ReadFailure::Unavailable)?;
     let id = settings::mutation(format!("chpub1-replica-{:032x}", rand::random::<u128>()));

@@ -73,8 +73,8 @@ fn kept(ask: &ContentAsk) -> (String, String) {
     )
 }
 
-/// None for a scan that this build does not know.
-pub(in crate::clickhouse) fn scan(scan: &Scan) -> Option<Sql> {
+/// The query of a check.
+pub(in crate::clickhouse) fn scan(scan: &Scan) -> Sql {
     let over = |found: &str, from: &str| format!("SELECT count() AS {ROWS}, {found} AS {FOUND} FROM {from}");
     let inner = match scan {
         Scan::Duplicates(source, columns, cluster) => duplicates(source, columns, cluster.as_deref()),
@@ -92,11 +92,8 @@ pub(in crate::clickhouse) fn scan(scan: &Scan) -> Option<Sql> {
         // As a subquery it can only be a SELECT, and none of its values leaves the server. A last comment ends with its line.
         Scan::Sql(text, ..) => over("count()", &format!("(\n{}\n)", text.trim_end().trim_end_matches(';'))),
         Scan::Orphans(orphans) => super::orphans::count(orphans, (ROWS, FOUND)),
-        _ => return None,
     };
-    Some(Sql(format!(
-        "SELECT {SERVER}, toUInt64({ROWS}) AS scanned, toUInt64({FOUND}) AS found FROM ({inner})"
-    )))
+    Sql(format!("SELECT {SERVER}, toUInt64({ROWS}) AS scanned, toUInt64({FOUND}) AS found FROM ({inner})"))
 }
 
 fn from(source: &Source) -> String {

@@ -4,9 +4,8 @@ use super::{Sql, literal, table};
 use publication_protocol::sql::local::Local;
 use publication_protocol::sql::parse::TableName;
 
-/// None for a statement that this operator cannot render.
-pub(crate) fn statement(statement: &Local) -> Option<Sql> {
-    Some(Sql(match statement {
+pub(crate) fn statement(statement: &Local) -> Sql {
+    Sql(match statement {
         Local::Rename(pairs) => {
             let pairs = pairs.iter().map(|(from, to)| format!("{} TO {}", table(from), table(to)));
             format!("RENAME TABLE {}", pairs.collect::<Vec<_>>().join(", "))
@@ -41,8 +40,7 @@ pub(crate) fn statement(statement: &Local) -> Option<Sql> {
         Local::DropTwin(twin) => {
             format!("DROP TABLE IF EXISTS {} SETTINGS max_table_size_to_drop = 0", table(twin))
         }
-        _ => return None,
-    }))
+    })
 }
 
 pub(crate) fn sync_replica(name: &TableName) -> Sql {
