@@ -49,7 +49,10 @@ pub(super) async fn start(subject: &Subject<'_>, checks: Vec<Value>) -> Result<O
     if !checks.is_empty() {
         manifest["spec"]["checks"] = Value::Array(checks);
     }
-    check_no_secret(&manifest["spec"], "Move that part into a function with CREATE FUNCTION")?;
+    check_no_secret(
+        &manifest["spec"],
+        "Compute the value in the DEFAULT of a new column instead, and pass the table as --definition",
+    )?;
     // The operator defines the candidate of `replicate`. Only ClickHouse knows the old definition for an undo, and the Distributed table for a rebalance.
     let object = if args.replicate {
         Some(candidate::post(subject, &manifest).await?)

@@ -93,7 +93,7 @@ async fn in_a_definition(s: &mut Stage) -> Result<()> {
     let mut said = text(&run(s.env.control_plane.kubeconfig(), &args, "").await?);
     expect(&said, &said.contains("Set CLICKHOUSE_URL"), &true)?;
     said += &text(&s.run_rebuild(&["events", "--set", &format!("value={sealed}"), "--yes"]).await?);
-    expect(&said, &said.contains("CREATE FUNCTION"), &true)?;
+    expect(&said, &said.contains("DEFAULT of a new column"), &true)?;
 
     let mut object = s.rebuild_manifest(database, &json!({"definition": {"sql": definition}}));
     object["spec"].as_object_mut().unwrap().remove("candidate");
@@ -104,15 +104,12 @@ async fn in_a_definition(s: &mut Stage) -> Result<()> {
     .await?;
     s.cancel_rebuild().await?;
 
-    // The two remedies.
-    let function = format!("CREATE FUNCTION {database}_seal AS value -> {sealed}");
-    s.env.cluster.member(0)?.sql_with(&function, &[("log_queries", "0")]).await?;
-    s.rebuild_command(&["events", "--set", &format!("value={database}_seal(value)")], 0, &[]).await?;
+    // The remedy.
     let output = s.run_rebuild(&["events", "--definition", &file, "--yes"]).await?;
     said += &text(&output);
     expect(&said, &output.status.code(), &Some(0))?;
     is_nowhere(s, &secret, &said).await?;
     sql(s, &["INSERT INTO events (id, value) VALUES (2, 'b')"]).await?;
-    let opened = format!("decrypt('aes-128-ecb', if(id = 1, value, sealed), '{secret}')");
+    let opened = format!("decrypt('aes-128-ecb', sealed, '{secret}')");
     on_every_replica(s, &format!("SELECT {opened} FROM events ORDER BY id"), "a b").await
 }
