@@ -584,6 +584,10 @@ spec:
               error:
                 description: Why the publication waits, is blocked or failed.
                 properties:
+                  cause:
+                    description: Tells apart errors that share a code and a rule, such as `ExtraReplica` or `PauseTooShort`. Most errors have none.
+                    maxLength: 64
+                    type: string
                   code:
                     description: Stable error code in UPPER_SNAKE; each code has a documentation page.
                     maxLength: 64
@@ -597,6 +601,13 @@ spec:
                     description: What to do, if this case needs other advice than the documentation page of the code gives.
                     maxLength: 256
                     type: string
+                  risks:
+                    description: The risks that the message or the remedy offers for `spec.accept` of a TableRebuild that has not ended.
+                    items:
+                      maxLength: 64
+                      type: string
+                    maxItems: 32
+                    type: array
                   rule:
                     description: Id of the rule that is not met, such as `B-2`. `publication-operator explain` describes it.
                     maxLength: 16

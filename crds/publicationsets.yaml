@@ -436,6 +436,10 @@ spec:
               error:
                 description: Why the set waits, is blocked or failed. The message begins with the table, if the reason is about one.
                 properties:
+                  cause:
+                    description: Tells apart errors that share a code and a rule, such as `ExtraReplica` or `PauseTooShort`. Most errors have none.
+                    maxLength: 64
+                    type: string
                   code:
                     description: Stable error code in UPPER_SNAKE; each code has a documentation page.
                     maxLength: 64
@@ -449,6 +453,13 @@ spec:
                     description: What to do, if this case needs other advice than the documentation page of the code gives.
                     maxLength: 256
                     type: string
+                  risks:
+                    description: The risks that the message or the remedy offers for `spec.accept` of a TableRebuild that has not ended.
+                    items:
+                      maxLength: 64
+                      type: string
+                    maxItems: 32
+                    type: array
                   rule:
                     description: Id of the rule that is not met, such as `B-2`. `publication-operator explain` describes it.
                     maxLength: 16
@@ -668,6 +679,10 @@ spec:
                     error:
                       description: Why the publication waits, is blocked or failed.
                       properties:
+                        cause:
+                          description: Tells apart errors that share a code and a rule, such as `ExtraReplica` or `PauseTooShort`. Most errors have none.
+                          maxLength: 64
+                          type: string
                         code:
                           description: Stable error code in UPPER_SNAKE; each code has a documentation page.
                           maxLength: 64
@@ -681,6 +696,13 @@ spec:
                           description: What to do, if this case needs other advice than the documentation page of the code gives.
                           maxLength: 256
                           type: string
+                        risks:
+                          description: The risks that the message or the remedy offers for `spec.accept` of a TableRebuild that has not ended.
+                          items:
+                            maxLength: 64
+                            type: string
+                          maxItems: 32
+                          type: array
                         rule:
                           description: Id of the rule that is not met, such as `B-2`. `publication-operator explain` describes it.
                           maxLength: 16

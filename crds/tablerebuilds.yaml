@@ -55,11 +55,11 @@ spec:
                   description: |-
                     `LostInserts`: writers that get no error lose the rows of the pause. `RepeatedInserts`: a writer's retry may double rows.
                     `Deduplication`: the new table merges or hides rows that the old one keeps apart. `ChangedColumns`: inserts of the last hour, or a view,
-                    would not fit the new columns. `LostHistory`: a backfill drops keys or lowers totals, `where` leaves rows behind, or `definition` has a new or shorter TTL. `MixedReads`: while the shards of a rebalance
+                    would not fit the new columns. `LostHistory`: a backfill drops keys or lowers totals, `where` leaves rows behind, or the new table has a new or shorter TTL. `MixedReads`: while the shards of a rebalance
                     switch, a query can count moved rows twice or not at all; after `replicate`, one with `clusterAllReplicas` counts each row once for every replica.
                     `OtherBatches`: a view's totals depend on how rows are split into inserts, and a
                     backfill splits them differently. `UncheckedKeys`: the rows that arrive after the main copy merge by the new keys without a scan, as those after the switch do.
-                    `RepeatedRows`: with `replicate`, a row that several copies have counts once for each, or comes back although one has deleted it.
+                    `RepeatedRows`: with `replicate`, a row that several copies have counts once for each, or comes back although one has deleted it; or a table that becomes a `MergeTree` shows rows that `FINAL` hid.
                     `RecomputedValues`: a backfill gives stored rows what a JOIN, a dictionary or `now()` gives today, or the values of another order of the inserts.
                     `StaleViews`: the materialized views that read the target do not see a backfill's rows.
                   enum:
@@ -481,6 +481,10 @@ spec:
               error:
                 description: What the rebuild waits for, or why it has failed.
                 properties:
+                  cause:
+                    description: Tells apart errors that share a code and a rule, such as `ExtraReplica` or `PauseTooShort`. Most errors have none.
+                    maxLength: 64
+                    type: string
                   code:
                     description: Stable error code in UPPER_SNAKE; each code has a documentation page.
                     maxLength: 64
@@ -494,6 +498,13 @@ spec:
                     description: What to do, if this case needs other advice than the documentation page of the code gives.
                     maxLength: 256
                     type: string
+                  risks:
+                    description: The risks that the message or the remedy offers for `spec.accept` of a TableRebuild that has not ended.
+                    items:
+                      maxLength: 64
+                      type: string
+                    maxItems: 32
+                    type: array
                   rule:
                     description: Id of the rule that is not met, such as `B-2`. `publication-operator explain` describes it.
                     maxLength: 16
@@ -506,7 +517,7 @@ spec:
                 maxLength: 4096
                 type: string
               filtered:
-                description: The operator applies `where`. Release 0.1.4 ignores that field, and never sets this one.
+                description: The operator applies `where`.
                 type: boolean
               lagSeconds:
                 description: The candidate has every row that the target had this long ago.
@@ -538,6 +549,10 @@ spec:
               operator:
                 description: 'The operator that has written this status: the namespace and name of its Lease, or of its pod if it has no leader election.'
                 maxLength: 320
+                type: string
+              operatorVersion:
+                description: The version of that operator. The commands start no rebuild under an operator that does not write it.
+                maxLength: 32
                 type: string
               outcome:
                 description: Result of the publication. `Succeeded` and `Failed` are final. `Blocked` means that the operator stopped for safety, and can still change. Absent while the publication runs or waits.
@@ -642,7 +657,7 @@ spec:
                 maxProperties: 16
                 type: object
               replicated:
-                description: The operator applies `replicate`. Release 0.1.5 ignores that field, and never sets this one.
+                description: The operator applies `replicate`.
                 type: boolean
               retainedTable:
                 description: The name of the old table. It is set once the new table is the target.
@@ -726,7 +741,7 @@ spec:
                 maxItems: 16
                 type: array
               workload:
-                description: The workload that `holdWriters` names. A warning says whether its queries will wait. Releases up to 0.1.6 write only that warning.
+                description: The workload that `holdWriters` names. A warning says whether its queries will wait.
                 maxLength: 63
                 type: string
               writers:
@@ -742,7 +757,7 @@ spec:
         title: TableRebuild
         type: object
         x-kubernetes-validations:
-        - message: 'status: an operator up to 0.1.5 ignores spec.replicate, so nothing was replicated (Y-21): upgrade the operator'
+        - message: 'status: this operator has ignored spec.replicate, so nothing was replicated (Y-21): upgrade the operator'
           rule: '!has(self.spec.replicate) || !has(self.status) || !has(self.status.outcome) || self.status.outcome != ''Succeeded'' || has(self.status.replicated)'
     served: true
     storage: true

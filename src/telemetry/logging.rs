@@ -22,7 +22,7 @@ pub enum LogFormat {
 }
 
 /// Writes lines of this format; colours are for people alone.
-pub fn subscriber<W>(format: LogFormat, filter: EnvFilter, writer: W, colour: bool) -> Subscriber
+pub(crate) fn subscriber<W>(format: LogFormat, filter: EnvFilter, writer: W, colour: bool) -> Subscriber
 where
     W: for<'w> MakeWriter<'w> + Send + Sync + 'static,
 {

@@ -4,7 +4,7 @@ pub(crate) mod census;
 mod checks;
 mod freshness;
 pub(crate) mod health;
-pub mod logging;
+pub(crate) mod logging;
 pub(crate) mod metered;
 pub(crate) mod metrics;
 mod rebuild_progress;
