@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-/// Modules that may name any other: crate roots, re-exports, and code that only tests use.
-const OUTSIDE: [&str; 7] = ["lib", "main", "mod", "released", "model", "fuzzing", "build"];
+/// Modules that may name any other: crate roots, and code that only tests use.
+const OUTSIDE: [&str; 6] = ["lib", "main", "mod", "model", "fuzzing", "build"];
 
 fn stem(path: &Path) -> String {
     path.file_stem().unwrap().to_string_lossy().into_owned()
@@ -74,7 +74,7 @@ fn wrong_imports(folder: &str, path: &str, order: &[&str]) -> Vec<String> {
             let code = code(&file);
             let mut imports = segments_after(&code, path);
             imports.extend(segments_after(&code, &"super::".repeat(depth)));
-            imports.retain(|import| import != "released" && !order[..=layer].contains(&import.as_str()));
+            imports.retain(|import| !order[..=layer].contains(&import.as_str()));
             wrong.extend(imports.iter().map(|import| format!("{} imports {import}", relative.display())));
         }
     }
@@ -210,13 +210,14 @@ fn operator_folders_import_only_earlier_ones() {
 
 #[test]
 fn files_of_diff_import_only_earlier_ones() {
-    let rules = "pair text clusters policies table values filter plan sql buckets pairing";
+    let rules = "pair text clusters policies states table values filter plan sql buckets pairing";
     assert_order("src/diff/rules", "crate::diff::rules::", &Vec::from_iter(rules.split(' ')));
 }
 
 #[test]
 fn files_of_import_import_only_earlier_ones() {
-    let order = "rules end quiet turn report destination source progress table survey";
+    let order =
+        "rules end policies expiry settings quiet turn report destination source progress table survey";
     let own = "Result each Import";
     assert_order("src/import", "crate::import::", &Vec::from_iter(own.split(' ').chain(order.split(' '))));
 }

@@ -757,7 +757,7 @@ spec:
         title: TableRebuild
         type: object
         x-kubernetes-validations:
-        - message: 'status: this operator has ignored spec.replicate, so nothing was replicated (Y-21): upgrade the operator'
+        - message: 'status: this operator ignores spec.replicate, so nothing was replicated (Y-21): upgrade the operator'
           rule: '!has(self.spec.replicate) || !has(self.status) || !has(self.status.outcome) || self.status.outcome != ''Succeeded'' || has(self.status.replicated)'
     served: true
     storage: true

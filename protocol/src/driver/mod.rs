@@ -17,7 +17,7 @@ pub mod prune;
 mod publication;
 pub mod publisher;
 pub mod rebuild;
-pub(crate) mod reconcile;
+pub mod reconcile;
 mod record_read;
 pub mod recreated;
 pub mod repair;

@@ -1,7 +1,5 @@
 //! Runs the pass of a publication: performs what the driver asks for, over the ports. No decision is made here.
 
-pub use super::reconcile::reconcile;
-
 use crate::admission::{failing_queue, is_behind};
 use crate::driver::examination::Answer;
 use crate::driver::intent::Intent;
@@ -52,7 +50,7 @@ impl<C: ControlTable, K: Catalog, D: Ddl, O: Owners, E: Environment> AllPorts fo
     }
 }
 
-/// What [`reconcile`] is asked to do.
+/// What `reconcile` is asked to do.
 #[derive(Debug, Clone)]
 pub struct Request<'a> {
     /// The object.

@@ -253,6 +253,8 @@ async fn publish(mut ports: Ports, mut tracker: Tracker) -> (Tracker, Option<Pub
         intent: Intent { terms, ..intent },
         inputs_digest: String::new(),
     };
-    let conclusion = publisher::reconcile(request, &mut tracker, &all, || None, |_| {}).await;
+    let conclusion =
+        publication_protocol::driver::reconcile::reconcile(request, &mut tracker, &all, || None, |_| {})
+            .await;
     (tracker, Some(conclusion.report))
 }

@@ -8,7 +8,7 @@ use futures::task::noop_waker;
 use publication_protocol::admission::Terms;
 use publication_protocol::authority::Mutation;
 use publication_protocol::driver::intent::Intent;
-use publication_protocol::driver::publisher::{self, Ports, Request};
+use publication_protocol::driver::publisher::{Ports, Request};
 use publication_protocol::driver::set::{SetConclusion, SetTracker, reconcile};
 use publication_protocol::driver::upkeep::{self, Remembered, Upkeep};
 use publication_protocol::driver::verdict::SlotName;
@@ -252,7 +252,13 @@ impl Set {
         };
         let object = ObjectState::default();
         let request = self.requests(world, &object).remove(0);
-        let conclusion = finish(publisher::reconcile(request, &mut self.alone, &ports, || None, |_| {}));
+        let conclusion = finish(publication_protocol::driver::reconcile::reconcile(
+            request,
+            &mut self.alone,
+            &ports,
+            || None,
+            |_| {},
+        ));
         match &conclusion {
             Some(conclusion) => self.keep_receipt(world, 0, conclusion),
             None => self.alone = Tracker::default(),

@@ -11,7 +11,8 @@ use publication_protocol::admission::checks::{
 };
 use publication_protocol::admission::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::driver::intent::Intent;
-use publication_protocol::driver::publisher::{Ports, Request, reconcile};
+use publication_protocol::driver::publisher::{Ports, Request};
+use publication_protocol::driver::reconcile::reconcile;
 use publication_protocol::driver::{Conclusion, ObjectState, Tracker};
 use publication_protocol::observation::members::{MembersAnswer, MembersAsk};
 use publication_protocol::record::Approval;

@@ -36,7 +36,7 @@ pub(crate) const REBUILD_CHANGE_BYTES_MAX: usize = 1024;
     status = "TableRebuildStatus",
     validation = Rule::new(
         "!has(self.spec.replicate) || !has(self.status) || !has(self.status.outcome) || self.status.outcome != 'Succeeded' || has(self.status.replicated)"
-    ).message("status: this operator has ignored spec.replicate, so nothing was replicated (Y-21): upgrade the operator"),
+    ).message("status: this operator ignores spec.replicate, so nothing was replicated (Y-21): upgrade the operator"),
     doc = "Copies a table that takes inserts into an empty table with another definition, pauses the inserts briefly, and publishes the new table. Runs once, like a Job.",
     printcolumn(name = "Target", type_ = "string", json_path = ".spec.target"),
     printcolumn(name = "Phase", type_ = "string", json_path = ".status.phase"),

@@ -1,6 +1,6 @@
 //! Sorts out what one server says about the columns and keys of a rebuild's tables, and about its limits (Y-1, Y-2).
 
-use crate::clickhouse::sql::rebuild::IGNORES_VIEW_ERRORS;
+use crate::clickhouse::sql::rebuild::logged::IGNORES_VIEW_ERRORS;
 use crate::clickhouse::stack::Stack;
 use publication_protocol::driver::rebuild::port::Description;
 use publication_protocol::observation::failure::ReadFailure;

@@ -3,13 +3,13 @@
 //!
 //! The definitions show what could go wrong, and a [`Scan`] of the keys shows whether it does.
 
+use super::shared_rows;
 use crate::observation::rebuild::Both;
 use crate::rebuild::candidate::mapping::Mapping;
 use crate::rebuild::table::column::Column;
 use crate::rebuild::table::expression::reads;
 use crate::rebuild::table::narrow_sum::NarrowSum;
 use crate::rebuild::table::side::{Family, Side};
-use crate::rebuild::variants::replicate::shared;
 use crate::sql::data_type::type_holds;
 use crate::sql::quoting::identifier;
 use crate::types::code::ErrorCode;
@@ -79,7 +79,7 @@ impl Scan {
         let accept = "add Deduplication to spec.accept";
         let listing = listing.map(|query| format!(". This lists the keys: {query}")).unwrap_or_default();
         let why = match self {
-            Self::Shared { key, .. } => return shared::found_by_the_scan(!key.is_empty(), &listing),
+            Self::Shared { key, .. } => return shared_rows::found_by_the_scan(!key.is_empty(), &listing),
             Self::Unordered { .. } => format!(
                 "a view gives different rows with the same key and version, and the order of their inserts is unknown; use a version that tells them apart, or {accept}"
             ),

@@ -4,3 +4,4 @@
 pub mod criteria;
 pub mod division;
 pub mod identity;
+pub(crate) mod shared_rows;

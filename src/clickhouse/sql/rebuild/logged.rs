@@ -1,6 +1,5 @@
 //! Builds the SQL with which a rebuild reads `system.query_log` (Y-8, Y-9, Y-12).
 
-use super::IGNORES_VIEW_ERRORS;
 use super::pieces::{among, policies};
 use crate::clickhouse::sql::activity::{HEAD, called};
 use crate::clickhouse::sql::{Inner, Sql, literal, preflight};
@@ -10,6 +9,8 @@ use publication_protocol::types::server_error::{
     QUERY_SLOT_ACQUISITION_TIMEOUT, SERVER_OVERLOADED, TABLE_UUID_MISMATCH, TOO_MANY_PARTS,
     TOO_MANY_SIMULTANEOUS_QUERIES,
 };
+
+pub(in crate::clickhouse) const IGNORES_VIEW_ERRORS: &str = "materialized_views_ignore_errors";
 
 /// A logged statement that changes one of those policies, or takes a role away while they exist. A role that applies only for a while, or
 /// is missing for a while, needs such a statement (Y-12).

@@ -35,7 +35,6 @@ use publication_protocol::rebuild::candidate::redesign::deduplication::WINDOWS;
 use publication_protocol::sql::marks::Mark;
 use publication_protocol::sql::parse::TableName;
 
-pub(in crate::clickhouse) const IGNORES_VIEW_ERRORS: &str = "materialized_views_ignore_errors";
 /// The fields of a `Part`.
 const PART: &str = "toUInt64(modification_time), (name, partition_id, min_block_number, max_block_number, rows, data_uncompressed_bytes, \
     cityHash64(hash_of_all_files), toUInt64(delete_ttl_info_max), toBool(has_lightweight_delete), toBool(level), \
@@ -164,7 +163,7 @@ pub(in crate::clickhouse) fn finished_mutations(name: &TableName) -> Inner {
 /// Columns and keys of all these tables, which of these settings the server has with their values, its deduplication windows, the settings
 /// that decide what a definition means, the row policies that could apply, and for a backfill the aggregate functions.
 pub(in crate::clickhouse) fn describe(all: &[TableName], settings: &[&str]) -> Vec<Inner> {
-    let settings = literals(settings.iter().copied().chain([IGNORES_VIEW_ERRORS]));
+    let settings = literals(settings.iter().copied().chain([logged::IGNORES_VIEW_ERRORS]));
     let mut reads = vec![
         Inner(format!(
             "SELECT database, table, position, (name, type, default_kind, default_expression) FROM system.columns WHERE {}",

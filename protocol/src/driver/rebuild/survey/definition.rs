@@ -50,8 +50,10 @@ pub(super) fn check_windows(
     servers: &[Profile],
 ) -> Result<Option<String>, Finding> {
     let windows = tables.map(Windows::of);
-    servers.iter().try_for_each(|server| deduplication::check(&windows, server, &request.accepted))?;
-    Ok(servers.iter().find_map(|server| deduplication::warning(&windows, server)))
+    servers
+        .iter()
+        .try_for_each(|server| deduplication::check(&windows, &server.windows, &request.accepted))?;
+    Ok(servers.iter().find_map(|server| deduplication::warning(&windows, &server.windows)))
 }
 
 /// Gives the method a scan for rows that would come back in a plain MergeTree. It fails if no scan can find them.

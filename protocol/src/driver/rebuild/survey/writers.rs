@@ -69,7 +69,7 @@ impl<'a> Writers<'a> {
         let mut on_clients = inflow.on_clients(logged.as_deref(), mapping, waiting);
         on_clients.extend(mapping.and_then(on_unseen_clients));
         let deduplicates = |pair: &Pair<'_>| {
-            profiles.iter().any(|server| Windows::of(pair.tables.old).drops_repeats(server))
+            profiles.iter().any(|server| Windows::of(pair.tables.old).drops_repeats(&server.windows))
         };
         if scene.pairs()?.iter().any(deduplicates) {
             on_clients.extend(inflow.on_repeats(logged.as_deref().unwrap_or_default()));

@@ -2,7 +2,6 @@
 //! unless its settings forbid that, and a plain table does so only if they ask for it (Y-16, Y-21).
 
 use crate::observation::rebuild::{Both, Table};
-use crate::rebuild::writers::Profile;
 use crate::sql::marks::settings;
 use crate::sql::shape::Shape;
 use crate::types::code::ErrorCode;
@@ -10,6 +9,9 @@ use crate::types::finding::Finding;
 use crate::types::risk::Risk;
 use crate::types::rule::Rule;
 use std::collections::{BTreeMap, BTreeSet};
+
+/// A server's defaults of the window settings, by their names.
+type ServerWindows = BTreeMap<String, String>;
 
 pub const PLAIN_WINDOW: &str = "non_replicated_deduplication_window";
 pub(crate) const WINDOW: &str = "replicated_deduplication_window";
@@ -78,7 +80,7 @@ impl Windows {
     }
 
     /// Whether the table drops an insert that equals a recent one.
-    pub(crate) fn drops_repeats(&self, server: &Profile) -> bool {
+    pub(crate) fn drops_repeats(&self, server: &ServerWindows) -> bool {
         [WINDOW, ASYNC_WINDOW].into_iter().any(|window| self.is_on(window, server))
     }
 
@@ -87,13 +89,13 @@ impl Windows {
         if self.is_replicated { window } else { PLAIN_WINDOW }
     }
 
-    fn size<'a>(&'a self, window: &'static str, server: &'a Profile) -> &'a str {
+    fn size<'a>(&'a self, window: &'static str, server: &'a ServerWindows) -> &'a str {
         let name = self.setting_for(window);
         let usual = if self.is_replicated { "10000" } else { "0" };
-        self.settings.get(name).or(server.windows.get(name)).map_or(usual, String::as_str)
+        self.settings.get(name).or(server.get(name)).map_or(usual, String::as_str)
     }
 
-    fn is_on(&self, window: &'static str, server: &Profile) -> bool {
+    fn is_on(&self, window: &'static str, server: &ServerWindows) -> bool {
         self.size(window, server).trim_matches('\'') != "0"
     }
 }
@@ -101,7 +103,7 @@ impl Windows {
 /// Refuses a new table that turns deduplication on or off, unless its definition states that window or the risk is accepted.
 pub(crate) fn check(
     tables: &Both<Windows>,
-    server: &Profile,
+    server: &ServerWindows,
     accepted: &BTreeSet<Risk>,
 ) -> Result<(), Finding> {
     let Both { old, new } = tables;
@@ -133,7 +135,7 @@ pub(crate) fn check(
 }
 
 /// Warns if the rebuild turns deduplication on. If a table becomes replicated without it, this says how to turn it on.
-pub(crate) fn warning(tables: &Both<Windows>, server: &Profile) -> Option<String> {
+pub(crate) fn warning(tables: &Both<Windows>, server: &ServerWindows) -> Option<String> {
     let Both { old, new } = tables;
     if [WINDOW, ASYNC_WINDOW]
         .into_iter()
@@ -165,9 +167,8 @@ mod tests {
     fn no_window_changes_unless_the_new_table_states_it() {
         let plain = |settings| table("MergeTree", settings);
         let replicated = |settings| table("ReplicatedMergeTree('/t', 'r')", settings);
-        let configured =
-            Profile { windows: [(PLAIN_WINDOW.to_owned(), "50".to_owned())].into(), ..Profile::default() };
-        let refusal = |old: &Shape, new: &Shape, server: &Profile| {
+        let configured = ServerWindows::from([(PLAIN_WINDOW.to_owned(), "50".to_owned())]);
+        let refusal = |old: &Shape, new: &Shape, server: &ServerWindows| {
             let windows =
                 |table: &Shape| Windows { is_replicated: table.is_replicated, settings: table.settings() };
             check(&Both { old: windows(old), new: windows(new) }, server, &BTreeSet::new())
@@ -180,9 +181,9 @@ mod tests {
             (replicated("replicated_deduplication_window = 0"), replicated(""), "Deduplication"),
             (plain("non_replicated_deduplication_window = 50"), plain(""), "RepeatedInserts"),
         ] {
-            assert!(refusal(&old, &new, &Profile::default()).unwrap().contains(risk), "{}", new.sql());
+            assert!(refusal(&old, &new, &ServerWindows::default()).unwrap().contains(risk), "{}", new.sql());
             new.keep_deduplication_of(&old);
-            assert_eq!(refusal(&old, &new, &Profile::default()), None, "{}", new.sql());
+            assert_eq!(refusal(&old, &new, &ServerWindows::default()), None, "{}", new.sql());
         }
         let mut new = replicated("");
         new.keep_deduplication_of(&plain(""));

@@ -5,10 +5,6 @@ use crate::observation::mutation::Mutation;
 use crate::observation::parts::Parts;
 use crate::rebuild::changes::replay::MUTATIONS_KEPT;
 use crate::rebuild::table::side::Side;
-use crate::types::code::ErrorCode;
-use crate::types::finding::Finding;
-use crate::types::risk::Risk;
-use crate::types::rule::Rule;
 
 /// A dropped partition, a TRUNCATE, or a DELETE from before a restore leaves no trace.
 pub(crate) const WARNING: &str = "a row that was deleted or dropped on one copy comes back if another copy still has it, such as a restored backup";
@@ -24,14 +20,4 @@ pub(crate) fn sign(table: &Side, parts: &Parts, finished: &[Mutation]) -> Option
     } else {
         None
     }
-}
-
-/// Gives the error for copies that share keys although one may have had a DELETE. `listing` ends its message.
-pub(crate) fn refused(why: &str, listing: &str) -> Finding {
-    let message = format!(
-        "target: the copies share keys, and {why}, so the others may bring deleted rows back; once those are gone from all, add RepeatedRows to spec.accept{listing}"
-    );
-    Rule::Y21.blocks(ErrorCode::RowCountMismatch, message).unless_accepted(Risk::RepeatedRows).remedied(
-        "DELETE on the other copies the rows that are not to come back. If a copy has nothing but a restored backup, empty it instead with ALTER TABLE … DROP PARTITION ALL, which needs no risk.",
-    )
 }

@@ -1,9 +1,10 @@
 //! Decides what rows that several copies have mean for their union, in which such a row would count more than once (Y-21).
 
-use super::{deleted, needs_an_order, stamps};
+use super::{needs_an_order, stamps};
 use crate::observation::rebuild::TableSnapshot;
 use crate::rebuild::comparison::criteria::{Aggregate, Content};
 use crate::rebuild::comparison::identity::Scan;
+use crate::rebuild::comparison::shared_rows::KEEP_ONE;
 use crate::rebuild::method::Method;
 use crate::rebuild::method::copies::{Copies, PlainCopy};
 use crate::rebuild::table::column::Column;
@@ -23,7 +24,6 @@ const RUNS: u64 = 512;
 pub const RUN_ROWS: u64 = 1_024;
 /// Copies count as equal if this share of their sampled rows is on another copy as often, in percent.
 const EQUAL_PERCENT: u64 = 90;
-const KEEP_ONE: &str = "Have each row inserted on one replica only. Give one replica the rows of the shared partitions that only the others have, and then drop those partitions on the others, with ALTER TABLE … DROP PARTITION. See docs/guides/replicate.md.";
 const UNINDEXED: &str = "the sorting key does not find a row on another copy, so the check of new rows reads every copy; if that is too slow for the pause, raise maxPauseSeconds, or stop the writers for the switch";
 
 /// A query that takes a sample of every copy, and looks for its rows on the others.
@@ -143,20 +143,6 @@ fn indexed_elements(table: &Side, same: &[String]) -> Vec<String> {
     let of_partition = table.partition_key.iter().filter(|it| !table.ascending_key().contains(it));
     let elements = table.ascending_key().iter().chain(of_partition);
     elements.filter(|it| table.follows_from(it, same) && !has_floats(it)).cloned().collect()
-}
-
-/// Gives the error for rows, or for keys, that a [`Scan::Shared`] has found. `listing` ends its message.
-pub(crate) fn found_by_the_scan(are_keys: bool, listing: &str) -> Finding {
-    if are_keys {
-        return deleted::refused("one of them may have had a DELETE", listing);
-    }
-    let message = format!(
-        "target: some rows are on another copy too, and the new table would have them once for each; if that is meant, add RepeatedRows to spec.accept{listing}"
-    );
-    Rule::Y21
-        .blocks(ErrorCode::RowCountMismatch, message)
-        .unless_accepted(Risk::RepeatedRows)
-        .remedied(KEEP_ONE)
 }
 
 /// Gives the preview's line about one copy.

@@ -10,6 +10,7 @@ use crate::driver::rebuild::reader::Reader;
 use crate::driver::rebuild::survey::scene::Scene;
 use crate::driver::rebuild::view::View;
 use crate::observation::rebuild::{SnapshotRequest, TableSnapshot};
+use crate::rebuild::comparison::shared_rows::may_be_deleted;
 use crate::rebuild::method::Method;
 use crate::rebuild::method::copies::Copies;
 use crate::rebuild::method::input::Input;
@@ -125,7 +126,7 @@ impl CopyChecks {
             let finished = scene.port.finished_mutations(&server.uuid, &copy.name).await?;
             let Some(sign) = deleted::sign(&method.mapping.old, &copy.parts, &finished) else { continue };
             if shared > 0 {
-                return Err(deleted::refused(&format!("the one on {} {sign}", server.label), ""));
+                return Err(may_be_deleted(&format!("the one on {} {sign}", server.label), ""));
             }
             has_deletes = true;
         }
