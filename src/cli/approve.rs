@@ -137,7 +137,7 @@ async fn waiting(client: &Client, namespace: &str, name: &str) -> Result<Result<
         }
         own.publications.retain(|it| it.status.iter().all(|status| status.outcome.is_none()));
         if own.publications.len() > 1 {
-            let each = Vec::from_iter(own.publications.iter().map(|it| named::shown(it))).join(" or ");
+            let each = Vec::from_iter(own.publications.iter().map(named::shown)).join(" or ");
             return Ok(Err(format!("{name} has several open publications. Pass {each}")));
         }
         if let Some(found) = named::newest(client, &own.publications).await? {

@@ -131,8 +131,7 @@ pub(super) async fn of_table(
     }
     let each = tables.iter().filter_map(|table| {
         let OfTable { publications, rebuild } = of(table);
-        let last =
-            target::newest(&publications).map(|it| shown(it)).or(rebuild.as_ref().map(shown_rebuild))?;
+        let last = target::newest(&publications).map(shown).or(rebuild.as_ref().map(shown_rebuild))?;
         Some(format!("{last} for {} on {}", table.name(), table.cluster))
     });
     Err(format!("the name means several tables. Pass {}", Vec::from_iter(each).join(", or ")).into())

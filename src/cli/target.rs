@@ -29,7 +29,7 @@ impl Table {
 
     /// Gives the tables that these objects name.
     pub(super) fn all(publications: &[ClusterPublication], rebuilds: &[TableRebuild]) -> BTreeSet<Self> {
-        publications.iter().map(|it| Self::of(it)).chain(rebuilds.iter().map(Self::of_rebuild)).collect()
+        publications.iter().map(Self::of).chain(rebuilds.iter().map(Self::of_rebuild)).collect()
     }
 
     /// Gives the table's running rebuild, or else its newest.

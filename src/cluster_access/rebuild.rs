@@ -49,12 +49,12 @@ pub(crate) fn candidate(object: &TableRebuild) -> String {
 }
 
 pub(crate) fn redesign(definition: RebuildDefinition) -> Redesign {
-    let mut redesign = Redesign::default();
-    redesign.order_by = definition.order_by;
-    redesign.partition_by = definition.partition_by;
-    redesign.engine = definition.engine;
-    redesign.sql = definition.sql;
-    redesign
+    Redesign {
+        order_by: definition.order_by,
+        partition_by: definition.partition_by,
+        engine: definition.engine,
+        sql: definition.sql,
+    }
 }
 
 /// The publication that switches the table.

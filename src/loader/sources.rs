@@ -56,7 +56,7 @@ impl Sources {
                     pending.extend(behind);
                 }
                 engine if engine.ends_with("MergeTree") || LOCAL_ENGINES.contains(&engine) => {
-                    local.push(table)
+                    local.push(table);
                 }
                 _ => {}
             }

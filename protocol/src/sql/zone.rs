@@ -107,7 +107,7 @@ impl Zones {
                     tokens = after;
                 }
                 (Token::Word(name) | Token::Quoted(name), _) => {
-                    values.extend(self.type_of(name).map(Value::of_type))
+                    values.extend(self.type_of(name).map(Value::of_type));
                 }
                 (Token::Text(_), _) => values.push(Value::Local),
                 _ => {}

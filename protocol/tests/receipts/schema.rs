@@ -176,7 +176,6 @@ fn every_receipt_is_of_the_published_schema_and_uses_all_of_it() {
     references.scanned.as_mut().unwrap().busy = true;
     for document in receipts()
         .into_iter()
-        .map(Into::into)
         .chain([
             crate::checks::gate::approved_receipt(),
             crate::recovery::automatic_repair::receipt_of_a_repair(),

@@ -23,7 +23,7 @@ pub(crate) struct Status {
     pub error: Option<ErrorStatus>,
     pub operation_id: Option<String>,
     pub dispatch_time: Option<Time>,
-    pub warnings: Vec<String>,
+    pub operator_version: Option<String>,
     pub workload: Option<String>,
     pub conditions: Vec<Condition>,
 }
@@ -59,10 +59,15 @@ impl Status {
 
     /// A rebuild may start only if its pause holds nobody else.
     pub(crate) fn may_resume(&self) -> Step {
-        // With the operator or the CRD of 0.1.6 there is no `workload`, and only this warning tells of it.
-        let warning = self.warnings.iter().find(|it| it.contains("the workload "));
-        if let Some(told) = warning.or(self.workload.as_ref()) {
-            return Err(Verdict::skipped(format!("holdWriters would hold your real writers: {told}")));
+        if self.operator_version.is_none() {
+            return Err(Verdict::skipped(
+                "the operator is too old for this command. Upgrade it and its CRDs".to_owned(),
+            ));
+        }
+        if let Some(workload) = &self.workload {
+            return Err(Verdict::skipped(format!(
+                "holdWriters would hold your real writers: all queries of the workload {workload} would wait"
+            )));
         }
         if self.is_previewed() { Ok(()) } else { Err(self.instead_of("a preview")) }
     }
@@ -109,8 +114,8 @@ mod tests {
             status["conditions"] = json!([{"type": "Ready", "status": "False", "reason": "Suspended", "message": "", "lastTransitionTime": "2026-01-01T00:00:00Z"}]);
             serde_json::from_value::<Status>(status).unwrap().may_resume().is_ok()
         };
-        assert!(may_resume(json!({"warnings": ["other words"]})));
-        assert!(!may_resume(json!({"warnings": ["other words"], "workload": "writers"})));
-        assert!(!may_resume(json!({"warnings": ["all queries of the workload writers wait"]})));
+        assert!(may_resume(json!({"operatorVersion": "1"})));
+        assert!(!may_resume(json!({"operatorVersion": "1", "workload": "writers"})));
+        assert!(!may_resume(json!({})));
     }
 }

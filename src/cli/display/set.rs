@@ -59,7 +59,7 @@ impl Followed for PublicationSet {
     }
 
     fn publications(&self) -> Vec<ClusterPublication> {
-        self.tables().iter().map(|table| ClusterPublication::clone(table)).collect()
+        self.tables()
     }
 }
 

@@ -149,7 +149,7 @@ async fn add_tables(
             };
             match remedy {
                 Ok(all) => all.iter().for_each(|(at, statement)| {
-                    script.add(label(at), sql::local::statement(statement).text())
+                    script.add(label(at), sql::local::statement(statement).text());
                 }),
                 Err(why) => {
                     script.note(&format!(

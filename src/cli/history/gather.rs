@@ -22,7 +22,7 @@ pub(super) async fn history(which: &Which) -> Result<History, Stop> {
     let cluster = which.cluster.as_ref().map(|cluster| qualified(cluster, &namespace));
     let wanted = Wanted { name: &which.target, database: which.database.as_deref(), cluster };
     objects.retain(|object| wanted.matches(&Table::of(object)));
-    let published = wanted.only(objects.iter().map(|object| Table::of(object)).collect())?;
+    let published = wanted.only(objects.iter().map(Table::of).collect())?;
     let table = match (published, wanted.as_written()) {
         (Some(table), _) => table,
         // The Keeper record can be read also if the namespace has no publication of the table.
@@ -46,7 +46,7 @@ pub(super) async fn history(which: &Which) -> Result<History, Stop> {
             && !it.is_finished()
             && it.status.as_ref().is_some_and(|status| status.dispatch_time.is_some())
     };
-    if let Some(object) = objects.iter().find(is_swapping).map(|it| crate::cli::named::shown(it)) {
+    if let Some(object) = objects.iter().find(is_swapping).map(crate::cli::named::shown) {
         note(&format!(
             "{object} is unfinished and may have swapped the tables already. The history is that from before it."
         ));

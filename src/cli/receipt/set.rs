@@ -50,7 +50,7 @@ pub(super) fn verify(text: &str, args: &VerifyArgs) -> Result<Verdict, Failure> 
     let flaws = verify_set(&receipt);
     let mut report = SetReport {
         verdict: if flaws.is_empty() { Verdict::Holds } else { Verdict::Refused },
-        tables: receipt.tables.iter().map(|table| super::report::told(table)).collect(),
+        tables: receipt.tables.iter().map(super::report::told).collect(),
         // A receipt that does not hold by itself names members and targets that nobody should be asked about.
         live: args.live && flaws.is_empty(),
         findings: super::report::findings(&flaws),

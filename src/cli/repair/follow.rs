@@ -137,7 +137,7 @@ impl Following<'_> {
     /// The operation's publication, or its table of a set, if that exists and we may read it.
     async fn publication(&self) -> Option<ClusterPublication> {
         let found = owner::find(&self.subject.cluster.client, &self.before.record.payload.owner).await;
-        Some(found.ok()??)
+        found.ok()?
     }
 
     /// The object was Blocked before the verdict too, so only a status of a later record counts.

@@ -23,8 +23,8 @@ const LAST_WRITES_VALID: Duration = Duration::from_millis(500);
 impl MemberCatalog {
     /// Reads the running writes, then the tables, and then their rows together with their last writes.
     pub(super) async fn in_order(&self, ask: &MembersAsk, beside: &Beside) -> FirstReads {
-        let mut found = FirstReads::default();
-        found.activity = self.activity_if_wanted(beside).await;
+        let mut found =
+            FirstReads { activity: self.activity_if_wanted(beside).await, ..FirstReads::default() };
         if !beside.creations {
             found.members = self.members(ask).await;
             return found;
@@ -73,12 +73,12 @@ impl MemberCatalog {
             self.creations_if_wanted(ask, beside),
             self.read_preflight(preflight),
         );
-        let mut found = FirstReads::default();
-        found.activity = activity;
-        found.members = MembersAnswer { members, failures };
-        found.creations = creations;
-        found.preflight = Some(preflight);
-        found
+        FirstReads {
+            activity,
+            members: MembersAnswer { members, failures },
+            creations,
+            preflight: Some(preflight),
+        }
     }
 
     async fn counted_at_once(

@@ -107,10 +107,12 @@ async fn member(
 ) -> Result<(ServerUuid, MemberPartitions, Vec<&'static str>), ReadFailure> {
     let (server, rows) = connection.read::<PartsRow>(endpoint, &sql::parts(ask)).await?;
     let [row] = <[_; 1]>::try_from(rows).map_err(|_| ReadFailure::Malformed)?;
-    let mut its = MemberPartitions::default();
-    its.target = row.table(&ask.target).unwrap_or_default();
-    its.source = row.table(&ask.source).unwrap_or_default();
-    its.twin = ask.twin.as_ref().and_then(|twin| row.table(twin)).unwrap_or_default();
+    let mut its = MemberPartitions {
+        target: row.table(&ask.target).unwrap_or_default(),
+        source: row.table(&ask.source).unwrap_or_default(),
+        twin: ask.twin.as_ref().and_then(|twin| row.table(twin)).unwrap_or_default(),
+        ..MemberPartitions::default()
+    };
     let engine = Engine::parse(&its.target.engine_full);
     its.twin_engine =
         Some(engine.with_fresh_path()).filter(|it| Engine::parse(it) != engine).unwrap_or_default();
@@ -147,8 +149,9 @@ async fn log(
     ask: &PartitionAsk,
 ) -> Option<TableLog> {
     let row = connection.read::<LogRow>(endpoint, &sql::log(path, ask)).await.ok()?.1.pop()?;
-    let mut log = TableLog::default();
-    log.entries = row.entries;
-    log.replacements = row.replacements.into_iter().map(|(entry, id, own)| (entry, id, own != 0)).collect();
+    let log = TableLog {
+        entries: row.entries,
+        replacements: row.replacements.into_iter().map(|(entry, id, own)| (entry, id, own != 0)).collect(),
+    };
     Some(log)
 }

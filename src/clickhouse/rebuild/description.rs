@@ -59,11 +59,15 @@ fn structures(stack: &mut Stack) -> Result<BTreeMap<TableName, Structure>, ReadF
 pub(super) fn allowance(settings: &[(String, u64, u64)], memory_bytes: u64) -> Allowance {
     let (memory, threads): (Vec<_>, Vec<_>) =
         settings.iter().partition(|(name, ..)| name == "max_memory_usage");
-    let mut allowance = Allowance::default();
-    allowance.cores = threads.iter().map(|(.., default)| *default).max().unwrap_or(0);
-    allowance.threads = threads.iter().map(|(_, max, _)| *max).filter(|it| *it > 0).min();
-    allowance.has_fixed_threads = threads.iter().any(|(name, ..)| name == "fixed");
-    allowance.memory_bytes =
-        memory.iter().map(|(.., value)| *value).chain([memory_bytes]).filter(|it| *it > 0).min();
-    allowance
+    Allowance {
+        cores: threads.iter().map(|(.., default)| *default).max().unwrap_or(0),
+        threads: threads.iter().map(|(_, max, _)| *max).filter(|it| *it > 0).min(),
+        has_fixed_threads: threads.iter().any(|(name, ..)| name == "fixed"),
+        memory_bytes: memory
+            .iter()
+            .map(|(.., value)| *value)
+            .chain([memory_bytes])
+            .filter(|it| *it > 0)
+            .min(),
+    }
 }

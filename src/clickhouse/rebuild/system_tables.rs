@@ -67,8 +67,7 @@ impl SystemTables {
     ) -> Result<(ServerUuid, Configuration), Finding> {
         let mut stack = self.stack(endpoint, &configuration()).await?;
         let unread = |failure| read_failure(endpoint.label(), failure);
-        let mut found = Configuration::default();
-        found.seats = stack.rows().map_err(unread)?;
+        let mut found = Configuration { seats: stack.rows().map_err(unread)?, ..Configuration::default() };
         found.macros.extend(stack.rows::<(String, String)>().map_err(unread)?);
         found
             .plain_window

@@ -114,14 +114,16 @@ fn state(object: &ClusterPublication, status: &ClusterPublicationStatus, now_ms:
     let rule = error.and_then(|error| error.rule.as_ref()?.parse().ok());
     let ready = status.conditions.iter().find(|c| c.type_ == ConditionType::Ready.as_str());
 
-    let mut state = ObjectState::default();
-    state.deleted = object.is_called_off();
-    state.deadline_passed = deadline_passed(object, now_ms);
-    state.holds_slot = status.holds_slot();
-    state.shares_operation = object.spec.invocation_id.is_some();
-    state.converged = is_true(&status.conditions, ConditionType::CandidateConverged);
-    state.waits_for_slot = stages::waits_converged(status);
-    state.blocked_by = code.filter(|_| status.outcome == Some(Outcome::Blocked)).map(|code| (code, rule));
+    let mut state = ObjectState {
+        deleted: object.is_called_off(),
+        deadline_passed: deadline_passed(object, now_ms),
+        holds_slot: status.holds_slot(),
+        shares_operation: object.spec.invocation_id.is_some(),
+        converged: is_true(&status.conditions, ConditionType::CandidateConverged),
+        waits_for_slot: stages::waits_converged(status),
+        blocked_by: code.filter(|_| status.outcome == Some(Outcome::Blocked)).map(|code| (code, rule)),
+        ..ObjectState::default()
+    };
     if code == Some(ErrorCode::AdmissionDeadline) {
         state.deadline_message = ready.map(|ready| ready.message.clone());
     } else {

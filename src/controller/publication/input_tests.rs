@@ -98,7 +98,7 @@ fn the_ready_condition_says_what_the_object_waits_for() {
 fn the_digest_is_that_of_release_0_1_0_and_ignores_requested_at() {
     let spec = json!({"clusterName": "main", "controlDatabase": "p", "members": [], "auth": {"secretRef": {"name": "s"}}});
     let mut cluster: PublicationCluster =
-        PublicationCluster::new("analytics", serde_json::from_value(spec).unwrap()).into();
+        PublicationCluster::new("analytics", serde_json::from_value(spec).unwrap());
     cluster.metadata.generation = Some(2);
     let digest = |annotations| {
         read(&json!({"/metadata/annotations": annotations, "/metadata/labels": {"c": "d"}}), 0)

@@ -208,8 +208,7 @@ async fn nothing_of_a_secret_reaches_the_log() {
     for (code, answer) in answers {
         let client = Client::new(Answers(code, answer.clone()), "default");
         let span = cluster(&of);
-        let finding =
-            tracing::Instrument::instrument(connect(&client, &of.clone().into()), span.clone()).await.err();
+        let finding = tracing::Instrument::instrument(connect(&client, &of), span.clone()).await.err();
         let finding = finding.unwrap();
         span.in_scope(|| settled(Some(&finding), "ready"));
         let text = lines.taken();

@@ -281,7 +281,8 @@ pub(super) fn readiness(publication: Option<&ClusterPublication>) -> Readiness {
     });
     match error {
         Some(why)
-            if status.outcome == Some(Outcome::Failed) && !publication.is_some_and(|it| it.is_deleted()) =>
+            if status.outcome == Some(Outcome::Failed)
+                && !publication.is_some_and(ClusterPublication::is_deleted) =>
         {
             Readiness::Failed(why)
         }

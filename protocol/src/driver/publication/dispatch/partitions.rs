@@ -51,7 +51,7 @@ impl Replacing {
             (Awaited::Members, PortAnswer::Members { members, .. }) => {
                 let (states, stop) = replacement.states(&members);
                 let report = &mut pass.report;
-                report.evidence = Some(evidence::digest(&slot, evidence::queue_digest(Some(&[])), &members));
+                report.evidence = Some(evidence::digest(slot, evidence::queue_digest(Some(&[])), &members));
                 report.states = states;
                 report.class = Some(Classification::InProgress);
                 report.looked_at = Some(slot.version);
