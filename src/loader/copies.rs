@@ -59,24 +59,44 @@ impl<'a> Copies<'a> {
         if has_exact_count && self.others.iter().any(|other| other.row_count != own.row_count) {
             return Ok(false);
         }
-        let sql = format!(
-            "SELECT * FROM clusterAllReplicas({}, view(SELECT toString(serverUUID()) AS server, __our_rows AS row_count, \
-             __our_sum AS checksum FROM (SELECT count() AS __our_rows, sum(sipHash64(toString(tuple(*)))) AS __our_sum FROM {}.{})))",
-            literal(&target.cluster),
-            identifier(&self.table.database),
-            identifier(&self.table.table)
-        );
-        let settings = [
-            ("final", "1"),
-            ("asterisk_include_materialized_columns", "1"),
-            ("aggregate_functions_null_for_empty", "0"),
-            ("empty_result_for_aggregation_by_empty_set", "0"),
-        ];
-        let checksums: Vec<Checksum> = session.rows(&sql, &settings).await?;
-        let content = |replica: &Replica| {
-            checksums.iter().find(|it| it.server == replica.server).map(|it| (it.row_count, it.checksum))
-        };
+        let checksums = checksums(session, target, self.table).await?;
+        let content = |replica: &Replica| content(&checksums, replica);
         let is_covered = |theirs: (u64, u64)| theirs.0 == 0 || Some(theirs) == content(own);
         Ok(self.others.iter().all(|other| content(other).is_some_and(is_covered)))
     }
+}
+
+/// Whether the replicas of some shard have different rows in separate copies, of which a Distributed table reads only one.
+pub(super) async fn differ_in_a_shard(session: &Session, target: &Target, table: &TableName) -> Result<bool> {
+    let mut holders = replicas(session, &target.cluster, &table.database, &table.table).await?;
+    holders.retain(Replica::has_table);
+    holders.sort_by_key(|replica| replica.shard);
+    let neighbours = Vec::from_iter(holders.windows(2).filter(|pair| pair[0].shard == pair[1].shard));
+    if neighbours.is_empty() {
+        return Ok(false);
+    }
+    let checksums = checksums(session, target, table).await?;
+    Ok(neighbours.iter().any(|pair| content(&checksums, &pair[0]) != content(&checksums, &pair[1])))
+}
+
+/// The number of rows and their checksum.
+fn content(checksums: &[Checksum], replica: &Replica) -> Option<(u64, u64)> {
+    checksums.iter().find(|it| it.server == replica.server).map(|it| (it.row_count, it.checksum))
+}
+
+async fn checksums(session: &Session, target: &Target, table: &TableName) -> Result<Vec<Checksum>> {
+    let sql = format!(
+        "SELECT * FROM clusterAllReplicas({}, view(SELECT toString(serverUUID()) AS server, __our_rows AS row_count, \
+             __our_sum AS checksum FROM (SELECT count() AS __our_rows, sum(sipHash64(toString(tuple(*)))) AS __our_sum FROM {}.{})))",
+        literal(&target.cluster),
+        identifier(&table.database),
+        identifier(&table.table)
+    );
+    let settings = [
+        ("final", "1"),
+        ("asterisk_include_materialized_columns", "1"),
+        ("aggregate_functions_null_for_empty", "0"),
+        ("empty_result_for_aggregation_by_empty_set", "0"),
+    ];
+    session.rows(&sql, &settings).await
 }

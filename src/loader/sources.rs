@@ -1,7 +1,7 @@
 //! Finds the tables that the query reads. It runs on one server, which may lag behind or hold only one shard of them.
 
 use super::backlog::Backlog;
-use super::copies::Copies;
+use super::copies::{Copies, differ_in_a_shard};
 use super::reads::{Table, distributed, merged, read_by};
 use super::{Error, Query, Result, Session, Target};
 use crate::wait::Wait;
@@ -20,6 +20,8 @@ const LOCAL_ENGINES: [&str; 6] = ["Log", "TinyLog", "StripeLog", "Memory", "Join
 pub(crate) struct Sources {
     /// Each table, with the cluster of the Distributed table through which it is read, if any.
     tables: BTreeSet<(TableName, Option<String>)>,
+    /// The tables of which the query reads one replica in each shard, with the cluster that has those shards.
+    by_shard: BTreeSet<(TableName, String)>,
     pub warnings: Vec<String>,
 }
 
@@ -55,11 +57,14 @@ impl Sources {
                     }
                     pending.extend(behind);
                 }
-                engine if engine.ends_with("MergeTree") || LOCAL_ENGINES.contains(&engine) => {
+                engine if stores_rows(engine) => {
                     local.push(table);
                 }
                 _ => {}
             }
+        }
+        for (table, _) in sources.by_shard.iter().filter(|(_, cluster)| *cluster == target.cluster) {
+            check_replicas(session, target, table).await?;
         }
         let cluster = sources.tables.iter().find_map(|(_, cluster)| cluster.clone());
         for table in local {
@@ -155,10 +160,40 @@ impl Sources {
 
     fn add_distributed(&mut self, engine: &Engine, shown: &str) {
         match distributed(engine) {
-            Some((cluster, local)) => _ = self.tables.insert((local, Some(cluster))),
+            Some((cluster, local)) => {
+                if engine.name != "clusterAllReplicas" {
+                    self.by_shard.insert((local.clone(), cluster.clone()));
+                }
+                self.tables.insert((local, Some(cluster)));
+            }
             None => self.unknown(&format!("the tables behind {shown}")),
         }
     }
+}
+
+/// Refuses a table that is read on one replica of each shard, if another replica has other rows.
+async fn check_replicas(session: &Session, target: &Target, name: &TableName) -> Result<()> {
+    if target.servers().count() == target.shards {
+        return Ok(());
+    }
+    let is_it = format!("database = {} AND name = {}", literal(&name.database), literal(&name.table));
+    let is_plain = |table: &Table| stores_rows(&table.engine) && !table.engine.starts_with("Replicated");
+    if !Table::all(session, &is_it).await?.iter().any(is_plain) {
+        return Ok(());
+    }
+    let shown = format!("{}.{}", name.database, name.table);
+    let differ = differ_in_a_shard(session, target, name).await;
+    if differ.map_err(|error| error.within(&format!("cannot compare the copies of {shown}")))? {
+        return Err(Error::Refused(format!(
+            "the query reads {shown} on one replica of each shard, but it is not replicated, and other servers have other rows in it. Give it a replicated engine, or read the rows of all servers as clusterAllReplicas({}, {shown})",
+            literal(&target.cluster)
+        )));
+    }
+    Ok(())
+}
+
+fn stores_rows(engine: &str) -> bool {
+    engine.ends_with("MergeTree") || LOCAL_ENGINES.contains(&engine)
 }
 
 /// Refuses a table of which other servers have rows that this one lacks. Says whether they have copies of it.

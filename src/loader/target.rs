@@ -88,6 +88,7 @@ pub(super) struct Replica {
     keeper_path: String,
     read_only: u8,
     pub row_count: u64,
+    pub shard: u32,
     /// How many servers this one has in the cluster.
     listed: u64,
 }
@@ -392,8 +393,8 @@ pub(super) async fn replicas(
         "SELECT * FROM clusterAllReplicas({c}, view(\
          SELECT toString(serverUUID()) AS server, concat(hostName(), ':', toString(tcpPort())) AS host, \
          t.uuid AS uuid, t.engine_full AS definition, ifNull(t.total_rows, 0) AS row_count, r.zookeeper_path AS keeper_path, r.is_readonly AS read_only, \
-         c.listed AS listed FROM system.one AS o \
-         LEFT JOIN (SELECT 0 AS dummy, count() AS listed FROM system.clusters WHERE cluster = {c}) AS c ON o.dummy = c.dummy \
+         c.shard AS shard, c.listed AS listed FROM system.one AS o \
+         LEFT JOIN (SELECT 0 AS dummy, minIf(shard_num, is_local) AS shard, count() AS listed FROM system.clusters WHERE cluster = {c}) AS c ON o.dummy = c.dummy \
          LEFT JOIN (SELECT 0 AS dummy, uuid, engine_full, total_rows FROM system.tables WHERE database = {d} AND name = {t}) AS t ON o.dummy = t.dummy \
          LEFT JOIN (SELECT 0 AS dummy, zookeeper_path, is_readonly FROM system.replicas WHERE database = {d} AND table = {t}) AS r ON o.dummy = r.dummy))"
     );

@@ -74,9 +74,15 @@ async fn plain_copies(s: &mut Stage) -> Result<()> {
     desk.run(s, &args, 0, "Loaded 5 rows").await?;
     cluster.insert_on(1, database, "staged", 5, 5).await?;
     desk.run(s, &args, 1, OTHER_ROWS).await?;
+    cluster.create_distributed(database, "staged_all", "staged", "rand()").await?;
+    let through_function = format!("SELECT * FROM cluster(main, {database}.staged)");
+    for query in ["SELECT * FROM staged_all", &through_function] {
+        desk.run(s, &["--query", query], 1, "on one replica of each shard").await?;
+    }
     cluster.insert_on(0, database, "staged", 5, 5).await?;
     cluster.insert_on(1, database, "staged", 5, 0).await?;
     desk.run(s, &args, 0, "Succeeded").await?;
+    desk.run(s, &["--query", "SELECT * FROM staged_all"], 0, "Loaded 10 rows").await?;
     on_every_replica(s, "SELECT count() FROM orders", "10").await
 }
 

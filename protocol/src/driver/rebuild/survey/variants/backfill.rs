@@ -11,6 +11,7 @@ use crate::driver::rebuild::request::Request;
 use crate::driver::rebuild::survey::scene::{Scene, listed};
 use crate::driver::rebuild::survey::writers::Writers;
 use crate::observation::rebuild::{Server, SnapshotRequest, Table};
+use crate::rebuild::changes::Partitions;
 use crate::rebuild::chunks::chunk::Chunk;
 use crate::rebuild::chunks::sources;
 use crate::rebuild::method::Method;
@@ -130,6 +131,12 @@ pub(super) async fn extend(
     }
     backfill.extend(method, &views);
     refusals.extend(backfill.refusals);
+    if !request.accepted.contains(&Risk::RecomputedValues) && was_edited(scene, kept).await? {
+        let message = "backfill: the table has had an UPDATE or a DELETE, which the rows from its views would undo; list the partitions that have rows in spec.backfill.keepPartitions, or add RecomputedValues to spec.accept and repeat the statement afterwards";
+        refusals.push(
+            Rule::Y12.blocks(ErrorCode::TargetInvalid, message).unless_accepted(Risk::RecomputedValues),
+        );
+    }
     let columns =
         guarded_history(request, method).map(|it| it.uncompared.join(", ")).filter(|it| !it.is_empty());
     method.warnings.extend(columns.map(|it| format!("the history of these columns is not compared: {it}")));
@@ -144,6 +151,23 @@ pub(super) async fn extend(
         method.warnings.push(warning);
     }
     method.each().filter_map(|it| it.destination.sharding()).map(|it| scene.digest_of(it)).collect()
+}
+
+/// Whether a server still shows that somebody has updated or deleted rows of a table that the backfill fills anew.
+async fn was_edited(scene: &Scene<'_, impl Tables + Rows>, kept: &Partitions) -> Result<bool, Finding> {
+    for pair in scene.pairs()?.iter().filter(|pair| replaces_rows(pair, kept)) {
+        let table = pair.tables.old;
+        if table.parts.has_patches {
+            return Ok(true);
+        }
+        if table.parts.foreign_mutation > 0 {
+            let finished = scene.port.finished_mutations(&pair.server.uuid, &table.name).await?;
+            if finished.iter().any(|mutation| mutation.changes_rows() || mutation.may_delete()) {
+                return Ok(true);
+            }
+        }
+    }
+    Ok(false)
 }
 
 /// `structure` describes the view's source, and `forwarded` its Distributed table.
