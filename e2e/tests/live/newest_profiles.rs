@@ -91,7 +91,9 @@ async fn an_author_needs_only_the_grants_of_the_guide() {
             std::fs::read_to_string(paths::root().join("examples").join(file).join("macros/publication.sql"));
         for line in macros.unwrap().lines().filter(|line| line.contains("cluster[1:-1]) ~ ', ")) {
             let (_, rest) = line.split_once("cluster[1:-1]) ~ '").unwrap();
-            let arguments = rest.replace("' ~ which ~ '", " where name = 'orders'");
+            // One macro begins its call in this line, and adds a SELECT on `system.tables` later.
+            let arguments =
+                rest.replace("' -%}", "select name from system.tables where name = 'orders'))').rows");
             let query =
                 format!("SELECT count() FROM cluster('main'{}", arguments.split_once("').rows").unwrap().0);
             let server = bed.env.cluster.member(0).unwrap().http();
