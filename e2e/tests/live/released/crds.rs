@@ -15,7 +15,7 @@ const REMOVED: [(&str, &str, &str); 4] = [
     ("ClusterPublication", "status/properties/evidenceDigest", "ClusterPublication.status.evidenceDigest"),
     ("TableRebuild", "spec/properties/where", "TableRebuild.spec.where"),
     ("TableRebuild", "spec/properties/accept/items/enum/0", "TableRebuild.spec.accept[] = "),
-    ("PublicationPrune", "status/properties/conditions", "PublicationPrune.status.conditions"),
+    ("PublicationPrune", "status/properties/completionTime", "PublicationPrune.status.completionTime"),
 ];
 
 /// Returns when the API server serves the older schema.
